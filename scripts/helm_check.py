@@ -75,6 +75,7 @@ def schema_of_configuration() -> dict:
     texts, rules = {"type": "array", "items": {"type": "string"}}, {"type": "array", "items": {"type": "object"}}
     text = {"type": "string"}
     types = {"true or false": {"type": "boolean"}, "a list of texts": texts, "a list of rules": rules, "a text": text, "a path": text,
+        "anything": {}, "a section": {"type": "object"},
         "names and values": {"type": "object", "additionalProperties": {"type": "string"}}}  # fmt: skip
     root: dict = {"type": "object", "additionalProperties": False, "properties": {}}
     section = root

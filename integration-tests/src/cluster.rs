@@ -49,7 +49,7 @@ impl Cluster {
 
     /// Starts one more ruler, whose configuration ends with `more`, and waits until it is ready.
     pub fn add_ruler(&mut self, more: &str) {
-        let mut ruler = member("127.0.0.1", (self.etcd.port(), self.s3.port()), "skald-ruler", self.rulers.len(), more);
+        let mut ruler = member("127.0.0.1", (self.etcd.port(), self.s3.port()), "skald-ruler", self.rulers.len(), more).on_one_port();
         ruler.begin();
         ruler.wait_until_ready();
         self.rulers.push(ruler);

@@ -39,6 +39,7 @@ pub use command_line::{Ran, Running, run_skald, start_skald};
 pub use entries::{entries, push_body, strings, vector_values};
 pub use fault_proxy::{Exchange, Fault, FaultProxy};
 pub use files::{files_below, flip_byte, only_file_below};
+pub use ports::free_port;
 pub use process::{cpu_seconds, memory_mib};
 pub use python::python;
 pub use server::{Server, until};

@@ -14,6 +14,6 @@ pub(crate) fn listen() -> TcpListener {
 }
 
 /// Such a port, for a server that is yet to be started.
-pub(crate) fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     listen().local_addr().unwrap().port()
 }

@@ -1,7 +1,6 @@
 use crate::setting::{plain, settings};
-use crate::{ByteSize, Limits, StoreUrl};
+use crate::{ByteSize, Limits, RuleStorage, RulerConfig, StoreUrl};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -43,6 +42,8 @@ settings! {
         pub compactor: CompactorConfig,
         /// Alerts.
         pub ruler: RulerConfig,
+        /// Newer form of `ruler.storage`.
+        pub ruler_storage: RuleStorage,
         /// Limits of every tenant that `runtime_config.file` does not override.
         pub limits_config: Limits,
         /// Limits of single tenants, from a file that may change at any time.
@@ -293,35 +294,6 @@ settings! {
         pub retention_delete_delay: Duration,
         /// Time for which a delete request can be cancelled. Queries leave its lines out at once; they are taken out of the store after this.
         pub delete_request_cancel_period: Duration,
-    }
-}
-
-settings! {
-    /// Alerts: metric queries that are asked again and again, and what they find.
-    pub struct RulerConfig {
-        /// Folder with files of rules, `<tenant>/<file>`; the tenant is `fake` where `auth_enabled` is off. They are looked at every `poll_interval`. Rules that clients set by the API
-        /// are in the object store.
-        pub directory: Option<PathBuf>,
-        /// URLs of Alertmanagers with commas between, `http://user:password@host:9093` where they ask for a password. Each gets every alert.
-        pub alertmanager_url: String,
-        /// Time between two evaluations of groups that do not say. Shorter finds out sooner and asks more.
-        pub evaluation_interval: Duration,
-        /// Time between looks for changed rules.
-        pub poll_interval: Duration,
-        /// Time after which an alert that goes on is sent again.
-        pub resend_delay: Duration,
-        /// Most alerts that wait for an Alertmanager; beyond it the oldest are given up.
-        pub notification_queue_capacity: usize,
-        /// Longest that an Alertmanager may take for an answer.
-        pub notification_timeout: Duration,
-        /// URL to which samples of recording rules are sent by Prometheus' remote write: `http://prometheus:9090/api/v1/write`. They wait in the data directory while it is away.
-        pub remote_write_url: String,
-        /// URL of Grafana, for a link in each alert that shows its query.
-        pub external_url: String,
-        /// Uid of the data source there.
-        pub datasource_uid: String,
-        /// Labels that all alerts and recorded series get, as names and values.
-        pub external_labels: BTreeMap<String, String>,
     }
 }
 

@@ -5,7 +5,6 @@ use crate::{
     OtlpDefaults, QuerierConfig, RingConfig, RulerConfig, RuntimeConfig, S3Config, ServerConfig, StorageConfig, TelemetryConfig, TlsConfig,
     WalConfig,
 };
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -38,6 +37,7 @@ impl Config {
             querier: QuerierConfig::of_memory(part(Mode::Querier, 3)),
             compactor: CompactorConfig::default(),
             ruler: RulerConfig::default(),
+            ruler_storage: Default::default(),
             limits_config: Limits::default(),
             runtime_config: RuntimeConfig::default(),
         };
@@ -211,25 +211,6 @@ impl Default for CompactorConfig {
             retention_size: None,
             retention_delete_delay: Duration::from_secs(24 * 3600),
             delete_request_cancel_period: Duration::from_secs(24 * 3600),
-        }
-    }
-}
-
-impl Default for RulerConfig {
-    fn default() -> Self {
-        let minute = Duration::from_secs(60);
-        RulerConfig {
-            directory: None,
-            alertmanager_url: String::new(),
-            evaluation_interval: minute,
-            poll_interval: minute,
-            resend_delay: minute,
-            notification_queue_capacity: 10_000,
-            notification_timeout: Duration::from_secs(10),
-            remote_write_url: String::new(),
-            external_url: String::new(),
-            datasource_uid: String::new(),
-            external_labels: BTreeMap::new(),
         }
     }
 }

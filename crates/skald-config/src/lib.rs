@@ -16,6 +16,7 @@ mod otlp;
 mod overrides;
 mod reference;
 mod render;
+mod ruler;
 mod setting;
 mod size;
 mod store_url;
@@ -31,7 +32,7 @@ pub use blocked::{AskedQuery, BlockedQuery, query_hash};
 pub use check::{ConfigError, Problem, nearest};
 pub use config::{
     CompactorConfig, Config, DistributorConfig, GenerationConfig, IngesterConfig, LogFormat, LogLevel, Mode, OtlpDefaults, QuerierConfig,
-    RingConfig, RulerConfig, RuntimeConfig, S3Config, ServerConfig, StorageConfig, TelemetryConfig, TlsConfig, WalConfig,
+    RingConfig, RuntimeConfig, S3Config, ServerConfig, StorageConfig, TelemetryConfig, TlsConfig, WalConfig,
 };
 pub use duration::{format_duration, parse_duration};
 pub use limits::{Limits, ShardStreams, TenantLimits};
@@ -41,8 +42,12 @@ pub use otlp::{AttributeAction, AttributeRule, OtlpConfig, OtlpResourceAttribute
 pub use overrides::Overrides;
 pub use reference::reference;
 pub use render::{render, render_diff, render_value};
+pub use ruler::{
+    AlertmanagerClient, AlertmanagerConfig, Authorization, BasicAuth, ClientTls, Ignored, RemoteWriteClient, RemoteWriteConfig,
+    RuleStorage, RulerConfig, Written,
+};
 pub use size::ByteSize;
 pub use store_url::{S3Url, StoreUrl, WrongStoreUrl};
 pub use stream_retention::StreamRetention;
 pub use text::{NotText, decode_text};
-pub use yaml::yaml_options;
+pub use yaml::{yaml_error, yaml_options};

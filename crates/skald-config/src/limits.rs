@@ -1,6 +1,8 @@
+use crate::ruler::{AlertmanagerConfig, Ignored, Written};
 use crate::setting::settings;
 use crate::{BlockedQuery, ByteSize, OtlpConfig, Problem, StreamRetention};
 use skald_model::TenantId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,6 +112,20 @@ settings! {
         pub retention_stream: Vec<StreamRetention>,
         /// Most rules of a group that a client sets; 0 is no limit.
         pub ruler_max_rules_per_rule_group: usize,
+        /// Most rulers that share the tenant's groups; 0 is all.
+        pub ruler_tenant_shard_size: usize,
+        /// The tenant's own Alertmanagers.
+        pub ruler_alertmanager_config: Option<AlertmanagerConfig>,
+        /// Whether the tenant's recorded samples are discarded.
+        pub ruler_remote_write_disabled: bool,
+        /// Keys that replace those of the client of the same name in `ruler.remote_write.clients`, or further clients.
+        pub ruler_remote_write_config: BTreeMap<String, Written>,
+        /// Timeout of the query of a rule; 0 is `query_timeout`.
+        pub ruler_remote_evaluation_timeout: Duration,
+        /// Most bytes of labels and values that the query of a rule may return; 0 is no limit.
+        pub ruler_remote_evaluation_max_response_size: ByteSize,
+        /// No effect: unsent samples are always sent after a restart.
+        pub ruler_enable_wal_replay: Ignored,
         /// Most groups of rules that clients set; 0 is no limit.
         pub ruler_max_rule_groups_per_tenant: usize,
         /// Whether the tenant may delete lines: `disabled`, `filter-only` (queries leave them out, the store keeps them) or `filter-and-delete`.
@@ -208,6 +224,13 @@ impl Default for Limits {
             retention_period: Duration::ZERO,
             retention_stream: Vec::new(),
             ruler_max_rules_per_rule_group: 0,
+            ruler_tenant_shard_size: 0,
+            ruler_alertmanager_config: None,
+            ruler_remote_write_disabled: false,
+            ruler_remote_write_config: BTreeMap::new(),
+            ruler_remote_evaluation_timeout: Duration::ZERO,
+            ruler_remote_evaluation_max_response_size: ByteSize(0),
+            ruler_enable_wal_replay: Ignored::default(),
             ruler_max_rule_groups_per_tenant: 0,
             deletion_mode: "filter-and-delete".to_owned(),
         }
@@ -262,6 +285,7 @@ impl Limits {
 
     /// Adds what is wrong with the values to `found`; keys begin with `prefix`.
     pub(crate) fn problems(&self, prefix: &str, found: &mut Vec<Problem>) {
+        self.ruler_problems(prefix, found);
         let mut must = |holds: bool, key: &str, message: String| {
             if !holds {
                 found.push(Problem::new(&format!("{prefix}.{key}"), message));

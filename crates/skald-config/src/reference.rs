@@ -94,8 +94,9 @@ mod tests {
         }
         let (all, limits) = (count(&keys_of::<Config>()), count(&keys_of::<crate::Limits>()));
         let ring = count(&keys_of::<crate::RingConfig>());
-        let ruler = count(&keys_of::<crate::RulerConfig>());
+        // The ruler's keys, and `ruler_storage`, are Loki's.
+        let ruler = count(&keys_of::<crate::RulerConfig>()) + 1;
         let others = all - limits - ring - ruler;
-        assert!(others <= 64 && ring <= 12 && ruler <= 12, "{others} keys, {ring} of the ring, {ruler} of the ruler");
+        assert!(others <= 64 && ring <= 12, "{others} keys, {ring} of the ring");
     }
 }

@@ -1,15 +1,16 @@
 use crate::Config;
+use crate::ruler::without_secrets;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// The configuration as YAML. Durations and sizes are in the form in which they are written.
+/// The configuration as YAML, without secrets. Durations and sizes are in the form in which they are written.
 pub fn render(config: &Config) -> String {
-    yaml(config)
+    yaml(&without_secrets(json(config)))
 }
 
 /// The keys of `config` that differ from `defaults`, as YAML.
 pub fn render_diff(config: &Config, defaults: &Config) -> String {
-    yaml(&difference(&json(config), &json(defaults)).unwrap_or_else(|| Value::Object(Map::new())))
+    yaml(&difference(&json(config), &json(defaults)).map_or_else(|| Value::Object(Map::new()), without_secrets))
 }
 
 /// Any settings as YAML.

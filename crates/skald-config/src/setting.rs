@@ -87,7 +87,7 @@ macro_rules! settings {
                 crate::setting::Kind::Section {
                     doc: concat!($($doc, "\n"),*),
                     keys: || vec![$(crate::setting::Key {
-                        name: stringify!($field),
+                        name: stringify!($field).trim_start_matches("r#"),
                         doc: concat!($($field_doc, "\n"),*),
                         kind: <$type as crate::setting::Setting>::kind(),
                     }),*],

@@ -14,6 +14,7 @@ impl Config {
     /// Every problem, each with the key that it is about.
     pub fn validate(&self) -> Result<(), Vec<Problem>> {
         let mut found = Vec::new();
+        self.ruler_problems(&mut found);
         let mut must = |holds: bool, key: &str, message: String| {
             if !holds {
                 found.push(Problem::new(key, message));

@@ -67,9 +67,8 @@ impl YamlFile {
         // Untyped, YAML 1.1 words such as `y` and `on` would become booleans.
         options.strict_booleans = true;
         let root: Option<Node> = serde_saphyr::from_str_with_options(&text, options).map_err(|error| {
-            let error = error.without_snippet();
-            let place = error.location().map(|at| (at.line(), at.column()));
-            refused(place, message_without_place(&error.to_string()))
+            let (place, message) = yaml_error(&error);
+            refused(place, message)
         })?;
         match root {
             None | Some(Node::Null) => {}
@@ -129,6 +128,12 @@ pub(crate) fn read_bytes(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, Config
     let mut bytes = vec![0; len as usize];
     file.read_exact_at(0, &mut bytes).map_err(failed)?;
     Ok(bytes)
+}
+
+/// Line and column of an error of the parser, and its message in one line.
+pub fn yaml_error(error: &serde_saphyr::Error) -> (Option<(u64, u64)>, String) {
+    let error = error.without_snippet();
+    (error.location().map(|at| (at.line(), at.column())), message_without_place(&error.to_string()))
 }
 
 /// The parser's message says the place too, which stands in front already.

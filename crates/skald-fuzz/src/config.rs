@@ -52,7 +52,8 @@ pub(crate) const YAML: Target = Target {
                 let printed = render(&loaded.config);
                 disk.plant(Path::new("config.yaml"), printed.as_bytes());
                 let again = load(&source, &*disk).unwrap_or_else(|error| panic!("{error} in {printed}"));
-                assert_eq!(again.config, loaded.config);
+                // Secrets are not printed.
+                assert!(again.config == loaded.config || printed.contains("<secret>"), "{printed}");
             }
             Err(error) => drop((error.kind(), error.to_string())),
         }

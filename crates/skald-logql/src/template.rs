@@ -12,6 +12,7 @@ mod dates;
 mod decimal;
 mod eval;
 mod functions;
+mod lookups;
 mod methods;
 mod numbers;
 mod print;
@@ -20,6 +21,8 @@ mod signature;
 mod source;
 mod strings;
 mod value;
+
+pub use lookups::Lookups;
 
 use crate::regex;
 use ::regex::bytes::Regex;
@@ -209,7 +212,15 @@ impl Template {
     /// # Errors
     /// The text for the user, in Go's words.
     pub fn render(&self, subject: Subject<'_>) -> Result<String, String> {
-        eval::render(self, subject)
+        eval::render(self, subject, None)
+    }
+
+    /// Renders the template of an alert, which may query logs.
+    ///
+    /// # Errors
+    /// As [`Template::render`].
+    pub fn render_with(&self, subject: Subject<'_>, lookups: &dyn Lookups) -> Result<String, String> {
+        eval::render(self, subject, Some(lookups))
     }
 }
 

@@ -7,7 +7,8 @@
 //! - `evaluate`: counts without reading what the directories of objects can answer, skips blocks that a filter rules out, and evaluates the rest on the
 //!   CPU pool with the pure engine of `skald-logql`;
 //! - `queries`: each kind of question from its request to its answer, live tails among them;
-//! - `http`: the routes.
+//! - `http`: the routes;
+//! - `rules`: what the ruler asks.
 //!
 //! It keeps nothing on disk.
 
@@ -16,6 +17,7 @@ mod http;
 mod metrics;
 mod queries;
 mod request;
+mod rules;
 mod sources;
 #[cfg(test)]
 mod testing;

@@ -3,6 +3,7 @@
 mod frame;
 mod grpc;
 mod ingester;
+mod querier;
 mod replies;
 mod status;
 mod tail;
@@ -15,6 +16,7 @@ pub use ingester::{
     Covered, Durability, FlushedObject, Ingester, Placement, PushBatch, PushError, ReadFailure, Refusal, SelectError, SelectRequest,
     Selected, SelectedRows,
 };
+pub use querier::{Querier, Sample, TaggedQuery, Unanswered};
 pub use replies::{Came, Replies, Reply};
 pub use status::{grpc_code, http_status};
 pub use tail::{MISSED_NAMED_MAX, Missed, TailBatch, TailError, TailRequest, TailStream};

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 /// How long a resolved alert is told of again, in case that the first message was lost.
@@ -10,7 +11,7 @@ const RESOLVED_STAYS: Duration = Duration::from_secs(15 * 60);
 
 pub(crate) type Texts = BTreeMap<String, String>;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum State {
     Pending,
@@ -33,8 +34,12 @@ pub(crate) struct Alert {
     /// Since when it fires though its expression no longer holds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) kept_since: Option<i64>,
+    /// When it was last queued in its present state.
     #[serde(skip)]
     sent_at: Option<i64>,
+    /// The last `sent_at` that is known to have left the queues. A restart loses the queues, and goes on from this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    delivered_at: Option<i64>,
 }
 
 /// A sample that the expression of a rule gave.
@@ -54,20 +59,30 @@ pub(crate) struct Patience {
 
 /// All alerts of a rule, by their labels.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Alerts(BTreeMap<Texts, Alert>);
+pub(crate) struct Alerts {
+    current: BTreeMap<Texts, Alert>,
+    /// Resolved alerts that became active again before their end was delivered.
+    superseded: BTreeMap<Texts, Alert>,
+}
 
-fn passed(since: i64, at: Timestamp) -> Duration {
+pub(crate) fn passed(since: i64, at: Timestamp) -> Duration {
     Duration::from_nanos(u64::try_from(at.0.saturating_sub(since)).unwrap_or_default())
 }
 
 impl Alerts {
     /// Those that were kept somewhere.
     pub(crate) fn of(alerts: Vec<Alert>) -> Self {
-        Alerts(alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect())
+        let mut all = Alerts::default();
+        for alert in alerts {
+            let earlier = all.current.insert(alert.labels.clone(), Alert { sent_at: alert.delivered_at, ..alert });
+            all.superseded.extend(earlier.map(|earlier| (earlier.labels.clone(), earlier)));
+        }
+        all
     }
 
+    /// Of two with the same labels the older comes first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Alert> {
-        self.0.values()
+        self.superseded.values().chain(self.current.values())
     }
 
     /// Takes in what the expression gave at a time: all that holds then.
@@ -76,8 +91,12 @@ impl Alerts {
         for Found { labels, annotations, value } in found {
             holds.insert(labels, (annotations, value));
         }
-        self.0.retain(|labels, alert| match holds.remove(labels) {
+        self.superseded.retain(|_, alert| alert.no_longer_holds(patience, at));
+        self.current.retain(|labels, alert| match holds.remove(labels) {
             Some((annotations, value)) => {
+                if alert.state == State::Resolved && alert.delivered_at.is_none() {
+                    self.superseded.insert(labels.clone(), alert.clone());
+                }
                 (alert.annotations, alert.value, alert.kept_since) = (annotations, value, None);
                 if alert.state == State::Resolved {
                     (alert.state, alert.active_at, alert.resolved_at) = (State::Pending, at.0, None);
@@ -97,9 +116,29 @@ impl Alerts {
                 resolved_at: None,
                 kept_since: None,
                 sent_at: None,
+                delivered_at: None,
             };
             alert.fire_when_due(patience, at);
-            self.0.insert(labels, alert);
+            self.current.insert(labels, alert);
+        }
+    }
+
+    /// Makes `for` start over.
+    pub(crate) fn forget_pending(&mut self) {
+        self.current.retain(|_, alert| alert.state != State::Pending);
+    }
+
+    /// Notes that nothing of what was sent is still in a queue.
+    pub(crate) fn confirm_delivery(&mut self) {
+        self.superseded.retain(|_, alert| alert.sent_at.is_none());
+        self.current.values_mut().for_each(|alert| alert.delivered_at = alert.sent_at);
+    }
+
+    /// Hashes what must survive a restart. The next evaluation renews values and annotations.
+    pub(crate) fn hash_states(&self, hasher: &mut impl Hasher) {
+        self.current.len().hash(hasher);
+        for alert in self.iter() {
+            (&alert.labels, alert.state, alert.active_at, alert.resolved_at, alert.kept_since, alert.delivered_at).hash(hasher);
         }
     }
 
@@ -110,7 +149,8 @@ impl Alerts {
 
     /// The alerts that are to be told of now: new ones, those that changed, and all others again after `every`.
     pub(crate) fn take_due(&mut self, at: Timestamp, every: Duration) -> Vec<Alert> {
-        let due = self.0.values_mut().filter(|alert| alert.is_due(at, every));
+        let unsent = self.superseded.values_mut().filter(|alert| alert.sent_at.is_none());
+        let due = unsent.chain(self.current.values_mut().filter(|alert| alert.is_due(at, every)));
         let send = |alert: &mut Alert| {
             alert.sent_at = Some(at.0);
             alert.clone()
@@ -122,7 +162,7 @@ impl Alerts {
 impl Alert {
     fn fire_when_due(&mut self, patience: Patience, at: Timestamp) {
         if self.state == State::Pending && passed(self.active_at, at) >= patience.lasts {
-            (self.state, self.sent_at) = (State::Firing, None);
+            (self.state, self.sent_at, self.delivered_at) = (State::Firing, None, None);
         }
     }
 
@@ -130,18 +170,19 @@ impl Alert {
     fn no_longer_holds(&mut self, patience: Patience, at: Timestamp) -> bool {
         match self.state {
             State::Pending => return false,
-            State::Resolved => return self.resolved_at.is_some_and(|since| passed(since, at) <= RESOLVED_STAYS),
+            State::Resolved => return self.sent_at.is_none() || self.resolved_at.is_some_and(|since| passed(since, at) <= RESOLVED_STAYS),
             State::Firing => {}
         }
         if !patience.keep_firing_for.is_zero() && passed(*self.kept_since.get_or_insert(at.0), at) < patience.keep_firing_for {
             return true;
         }
-        (self.state, self.resolved_at, self.kept_since, self.sent_at) = (State::Resolved, Some(at.0), None, None);
+        (self.state, self.resolved_at, self.kept_since) = (State::Resolved, Some(at.0), None);
+        (self.sent_at, self.delivered_at) = (None, None);
         true
     }
 
     fn is_due(&self, at: Timestamp, every: Duration) -> bool {
-        self.state != State::Pending && self.sent_at.is_none_or(|sent| passed(sent, at) >= every)
+        self.state != State::Pending && self.sent_at.is_none_or(|sent| sent > at.0 || (sent < at.0 && passed(sent, at) >= every))
     }
 }
 

@@ -1,12 +1,14 @@
 //! Rules as people write them, and what is wrong with them.
 
+use crate::Finding;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Params, plan};
 use skald_logql::template::{Dialect, LabelMap, Subject, Template};
 use skald_logql::units::{format_duration, parse_duration};
 use skald_model::Timestamp;
-use std::collections::{BTreeMap, BTreeSet};
+use skald_rpc::TaggedQuery;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Deepest nesting that a file of rules may have.
@@ -19,6 +21,7 @@ pub struct RuleFile {
     /// Under which a client sets the groups; else that is the file's name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
+    #[serde(deserialize_with = "or_empty")]
     pub groups: Vec<Group>,
 }
 
@@ -37,8 +40,9 @@ pub struct Group {
     #[serde(skip_serializing_if = "is_zero")]
     pub limit: usize,
     /// For all rules.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    #[serde(deserialize_with = "or_empty")]
     pub rules: Vec<Rule>,
 }
 
@@ -50,14 +54,15 @@ pub struct Rule {
     pub record: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub alert: String,
+    #[serde(deserialize_with = "or_empty")]
     pub expr: String,
     #[serde(rename = "for", with = "as_text", skip_serializing_if = "Duration::is_zero")]
     pub lasts: Duration,
     #[serde(with = "as_text", skip_serializing_if = "Duration::is_zero")]
     pub keep_firing_for: Duration,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
 
@@ -70,35 +75,26 @@ fn is_zero(number: &usize) -> bool {
     *number == 0
 }
 
+/// A key without a value, as generated files often have them, counts as left out.
+pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(deserializer: D) -> Result<T, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
+}
+
+fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
+    let texts: BTreeMap<String, Option<String>> = or_empty(deserializer)?;
+    Ok(texts.into_iter().map(|(name, text)| (name, text.unwrap_or_default())).collect())
+}
+
 /// Durations as Prometheus writes them.
-mod as_text {
+pub(crate) mod as_text {
     use super::{Deserialize, Deserializer, Duration, Serializer, de, format_duration, parse_duration};
 
     pub(super) fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&format_duration(*duration))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-        parse_duration(&String::deserialize(deserializer)?).map_err(de::Error::custom)
-    }
-}
-
-impl RuleFile {
-    /// Reads a file.
-    ///
-    /// # Errors
-    /// When it is no such file, with line and column.
-    pub fn parse(text: &str) -> Result<Self, WrongRule> {
-        read(text)
-    }
-
-    /// What is wrong with the groups.
-    pub fn problems(&self) -> Vec<WrongRule> {
-        let mut found: Vec<WrongRule> = self.groups.iter().flat_map(Group::problems).collect();
-        let mut names = BTreeSet::new();
-        let repeated = self.groups.iter().filter(|group| !names.insert(&group.name));
-        found.extend(repeated.map(|group| WrongRule(format!("groupname: \"{}\" is repeated in the same file", group.name))));
-        found
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+        Option::<String>::deserialize(deserializer)?.map_or(Ok(Duration::ZERO), |text| parse_duration(&text).map_err(de::Error::custom))
     }
 }
 
@@ -107,11 +103,29 @@ impl RuleFile {
 /// # Errors
 /// When it is no such list, with line and column.
 pub fn namespaces(text: &str) -> Result<BTreeMap<String, Vec<Group>>, WrongRule> {
-    read(text)
+    Ok(read(text)?)
 }
 
-fn read<T: de::DeserializeOwned>(text: &str) -> Result<T, WrongRule> {
-    serde_saphyr::from_str_with_options(text, skald_config::yaml_options(DEPTH_MAX)).map_err(|error| WrongRule(error.to_string()))
+pub(crate) fn read<T: de::DeserializeOwned>(text: &str) -> Result<T, Finding> {
+    serde_saphyr::from_str_with_options(text, skald_config::yaml_options(DEPTH_MAX)).map_err(|error| {
+        let (place, message) = skald_config::yaml_error(&error);
+        Finding { place, message }
+    })
+}
+
+impl From<Finding> for WrongRule {
+    fn from(Finding { place, message }: Finding) -> Self {
+        WrongRule(message + &place.map(|(line, column)| format!(" at line {line}, column {column}")).unwrap_or_default())
+    }
+}
+
+/// The part of a group or rule that a problem is about.
+#[derive(Clone, Copy)]
+pub(crate) enum Part<'a> {
+    Whole,
+    Expr,
+    Label(&'a str),
+    Annotation(&'a str),
 }
 
 impl Group {
@@ -120,20 +134,22 @@ impl Group {
     /// # Errors
     /// When it is none, with line and column.
     pub fn parse(text: &str) -> Result<Self, WrongRule> {
-        read(text)
+        Ok(read(text)?)
     }
 
-    /// What is wrong with it.
-    pub fn problems(&self) -> Vec<WrongRule> {
+    /// What is wrong with it, each with the number of its rule, if it is about one.
+    pub(crate) fn problems(&self) -> Vec<(Option<usize>, Part<'_>, String)> {
         let mut found = Vec::new();
         if self.name.is_empty() {
-            found.push(WrongRule("group 0: Groupname must not be empty".to_owned()));
+            found.push((None, Part::Whole, "group 0: Groupname must not be empty".to_owned()));
         }
         if self.rules.is_empty() {
-            found.push(WrongRule(format!("group '{}' has no rules", self.name)));
+            found.push((None, Part::Whole, format!("group '{}' has no rules", self.name)));
         }
-        found.extend(wrong_labels(&self.labels).map(WrongRule));
-        self.rules.iter().for_each(|rule| rule.problems(&self.name, &mut found));
+        found.extend(wrong_labels(&self.labels, &format!("group '{}'", self.name)).into_iter().map(|(part, why)| (None, part, why)));
+        for (number, rule) in self.rules.iter().enumerate() {
+            found.extend(rule.problems(&self.name).into_iter().map(|(part, why)| (Some(number), part, why)));
+        }
         found
     }
 }
@@ -148,8 +164,18 @@ impl Rule {
         self.record.is_empty()
     }
 
-    fn problems(&self, group: &str, found: &mut Vec<WrongRule>) {
-        let mut wrong = |text: String| found.push(WrongRule(text));
+    pub(crate) fn kind(&self) -> &'static str {
+        if self.is_alert() { "alerting" } else { "recording" }
+    }
+
+    pub(crate) fn query(&self) -> TaggedQuery {
+        let name = self.name().replace([',', '='], "_");
+        TaggedQuery { text: self.expr.clone(), tags: format!("source=ruler,rule_name={name},rule_type={}", self.kind()) }
+    }
+
+    fn problems(&self, group: &str) -> Vec<(Part<'_>, String)> {
+        let mut found = Vec::new();
+        let mut wrong = |text: String| found.push((Part::Whole, text));
         match (self.record.is_empty(), self.alert.is_empty()) {
             (true, true) => wrong("one of 'record' or 'alert' must be set".to_owned()),
             (false, false) => wrong("only one of 'record' and 'alert' must be set".to_owned()),
@@ -164,20 +190,23 @@ impl Rule {
             ];
             unused.iter().filter(|(_, is_unset)| !is_unset).for_each(|(key, _)| wrong(format!("invalid field '{key}' in recording rule")));
         }
-        let what = if self.is_alert() { "alert" } else { "record" };
+        let owner = format!("{} '{}' in group '{group}'", if self.is_alert() { "alert" } else { "record" }, self.name());
         if self.expr.trim().is_empty() {
             wrong("field 'expr' must be set in rule".to_owned());
         } else if let Some(why) = wrong_expression(&self.expr) {
-            wrong(format!("could not parse expression for {what} '{}' in group '{group}': {why}", self.name()));
+            found.push((Part::Expr, format!("could not parse expression for {owner}: {why}")));
         }
-        wrong_labels(&self.labels).for_each(&mut wrong);
-        self.annotations.keys().filter(|name| !is_label_name(name)).for_each(|name| wrong(format!("invalid annotation name: {name}")));
-        for text in self.labels.values().chain(self.annotations.values()) {
-            if let Err(why) = try_template(text) {
-                wrong(format!("could not parse template of {what} '{}' in group '{group}': {why}", self.name()));
-            }
+        found.extend(wrong_labels(&self.labels, &owner));
+        for (name, text) in &self.annotations {
+            let wrong_name = (!is_label_name(name)).then(|| format!("invalid annotation name: {name}"));
+            found.extend(wrong_name.into_iter().chain(wrong_template(text, &owner)).map(|why| (Part::Annotation(name), why)));
         }
+        found
     }
+}
+
+fn wrong_template(text: &str, owner: &str) -> Option<String> {
+    try_template(text).err().map(|why| format!("could not parse template of {owner}: {why}"))
 }
 
 /// Compiles a template, and tries it: a variable that there is not shows only then.
@@ -202,8 +231,13 @@ fn wrong_expression(text: &str) -> Option<String> {
     plan(&expr, &Params::over(Timestamp(0), Timestamp(1))).err().map(|error| error.to_string())
 }
 
-fn wrong_labels(labels: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
-    labels.keys().filter(|name| !is_label_name(name) || *name == "__name__").map(|name| format!("invalid label name: {name}"))
+fn wrong_labels<'a>(labels: &'a BTreeMap<String, String>, owner: &str) -> Vec<(Part<'a>, String)> {
+    let mut found = Vec::new();
+    for (name, text) in labels {
+        let wrong_name = (!is_label_name(name) || name == "__name__").then(|| format!("invalid label name: {name}"));
+        found.extend(wrong_name.into_iter().chain(wrong_template(text, owner)).map(|why| (Part::Label(name), why)));
+    }
+    found
 }
 
 fn is_label_name(name: &str) -> bool {
@@ -237,18 +271,17 @@ groups:
 
     #[test]
     fn files_of_prometheus_are_read_and_written_again() {
-        let file = RuleFile::parse(FILE).expect("a file of rules");
-        assert_eq!(file.problems(), []);
+        let file = crate::check(FILE).expect("a file of rules").file;
         let rule = &file.groups[0].rules[0];
         assert_eq!((rule.lasts.as_secs(), rule.labels["team"].as_str(), rule.is_alert()), (600, "7", true));
         let text = skald_config::render_value(&serde_json::to_value(&file).expect("plain data"));
-        assert_eq!(RuleFile::parse(&text), Ok(file));
+        assert_eq!(read(&text), Ok(file));
     }
 
     #[track_caller]
     fn check(rule: &str, want: &str) {
         let group = Group::parse(&format!("{{name: g, rules: [{rule}]}}")).expect("YAML");
-        let found: Vec<String> = group.problems().into_iter().map(|problem| problem.0).collect();
+        let found: Vec<String> = group.problems().into_iter().map(|problem| problem.2).collect();
         assert!(found.len() == 1 && found[0].starts_with(want), "{rule}: {found:?}");
     }
 
@@ -263,9 +296,5 @@ groups:
         check("{record: a, expr: '1', for: 1m}", "invalid field 'for' in recording rule");
         check("{alert: a, expr: '1', labels: {a-b: c}}", "invalid label name: a-b");
         check("{alert: a, expr: '1', annotations: {a: '{{ $x }}'}}", "could not parse template of alert 'a' in group 'g'");
-        let twice = RuleFile::parse("groups: [{name: a, rules: [{alert: a, expr: '1'}]}, {name: a, rules: [{alert: a, expr: '1'}]}]");
-        assert_eq!(twice.expect("YAML").problems(), [WrongRule("groupname: \"a\" is repeated in the same file".to_owned())]);
-        let typo = RuleFile::parse("groups:\n  - name: a\n    rulez: []\n").expect_err("no such key");
-        assert!(typo.0.contains("rulez") && typo.0.contains('3'), "{typo}");
     }
 }

@@ -1,9 +1,11 @@
 //! The calls by which clients set rules and look at alerts: Loki's, and those of Prometheus that Grafana reads.
 
 use crate::alert::{Alert, State as AlertState};
+use crate::evaluate::RuleState;
 use crate::registry::{Placed, RegistryError};
 use crate::ruler::Ruler;
-use crate::running::{RuleState, Running, written};
+use crate::running::Running;
+use crate::send::written;
 use crate::{Group, Rule};
 use axum::Router;
 use axum::extract::{Path, RawQuery, State};
@@ -29,7 +31,7 @@ impl Ruler {
         let of_namespace = || -> MethodRouter<Ruler> { get(groups_of_namespace).post(set_group).delete(delete_namespace) };
         let one = || -> MethodRouter<Ruler> { get(group).delete(delete_group) };
         let mut router = Router::new().route("/prometheus/api/v1/rules", get(states)).route("/prometheus/api/v1/alerts", get(alerts));
-        for prefix in ["/loki/api/v1/rules", "/api/prom/rules"] {
+        for prefix in ["/loki/api/v1/rules", "/api/prom/rules"].into_iter().filter(|_| self.0.config.enable_api) {
             router = router.route(prefix, all()).route(&format!("{prefix}/{{namespace}}"), of_namespace());
             router = router.route(&format!("{prefix}/{{namespace}}/{{group}}"), one());
         }
@@ -72,8 +74,18 @@ fn plain(group: &Group) -> Value {
     serde_json::to_value(group).expect("a group is plain data")
 }
 
-/// Groups by namespace.
-fn by_namespace(placed: Vec<Placed>) -> Result<Response, Refused> {
+fn params(RawQuery(query): RawQuery) -> Vec<(String, String)> {
+    form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect()
+}
+
+/// Groups by namespace; with `labels=name:value,…` only the rules that have these labels.
+fn by_namespace(mut placed: Vec<Placed>, query: RawQuery) -> Result<Response, Refused> {
+    for (_, labels) in params(query).iter().filter(|(name, _)| name == "labels") {
+        for (name, value) in labels.split(',').filter_map(|pair| pair.split_once(':')) {
+            placed.iter_mut().for_each(|placed| placed.group.rules.retain(|rule| rule.labels.get(name).is_some_and(|has| has == value)));
+        }
+    }
+    placed.retain(|placed| !placed.group.rules.is_empty());
     let mut found: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     placed.iter().for_each(|placed| found.entry(placed.namespace.clone()).or_default().push(plain(&placed.group)));
     if found.is_empty() {
@@ -82,18 +94,19 @@ fn by_namespace(placed: Vec<Placed>) -> Result<Response, Refused> {
     Ok(yaml(&json!(found)))
 }
 
-async fn groups(State(ruler): State<Ruler>, extensions: Extensions) -> Result<Response, Refused> {
-    by_namespace(ruler.0.registry.of_tenant(&tenant(&extensions)?).await?)
+async fn groups(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensions) -> Result<Response, Refused> {
+    by_namespace(ruler.0.registry.of_tenant(&tenant(&extensions)?).await?, query)
 }
 
 async fn groups_of_namespace(
     State(ruler): State<Ruler>,
     Path(namespace): Path<String>,
+    query: RawQuery,
     extensions: Extensions,
 ) -> Result<Response, Refused> {
     let mut placed = ruler.0.registry.of_tenant(&tenant(&extensions)?).await?;
     placed.retain(|placed| placed.namespace == namespace);
-    by_namespace(placed)
+    by_namespace(placed, query)
 }
 
 async fn group(
@@ -101,6 +114,7 @@ async fn group(
     Path((namespace, name)): Path<(String, String)>,
     extensions: Extensions,
 ) -> Result<Response, Refused> {
+    ruler.0.registry.supports("GetRuleGroup")?;
     let placed = ruler.0.registry.of_tenant(&tenant(&extensions)?).await?;
     let found = placed.iter().find(|placed| placed.namespace == namespace && placed.group.name == name);
     Ok(yaml(&plain(&found.ok_or(RegistryError::NotFound(NO_GROUP))?.group)))
@@ -115,13 +129,15 @@ fn accepted(ruler: &Ruler) -> Response {
 async fn set_group(
     State(ruler): State<Ruler>,
     Path(namespace): Path<String>,
+    query: RawQuery,
     extensions: Extensions,
     body: String,
 ) -> Result<Response, Refused> {
     let tenant = tenant(&extensions)?;
+    ruler.0.registry.supports("SetRuleGroup")?;
     let refuse = |text: String| Refused::Rules(RegistryError::Refused(text));
     let group = Group::parse(&body).map_err(|why| refuse(format!("unable to decoded rule group: {why}")))?;
-    let problems: Vec<String> = group.problems().into_iter().map(|problem| problem.0).collect();
+    let problems: Vec<String> = group.problems().into_iter().map(|problem| problem.2).collect();
     if !problems.is_empty() {
         return Err(refuse(problems.join(", ")));
     }
@@ -138,11 +154,16 @@ async fn set_group(
         groups.sort_by(|one, two| (&one.namespace, &one.group.name).cmp(&(&two.namespace, &two.group.name)));
         Ok(())
     };
-    ruler.0.registry.change(&tenant, set).await?;
+    if params(query).iter().any(|(name, value)| name == "dry_run" && value != "false") {
+        set(&mut ruler.0.registry.of_tenant(&tenant).await?)?;
+    } else {
+        ruler.0.registry.change(&tenant, set).await?;
+    }
     Ok(accepted(&ruler))
 }
 
 async fn delete_namespace(State(ruler): State<Ruler>, Path(namespace): Path<String>, extensions: Extensions) -> Result<Response, Refused> {
+    ruler.0.registry.supports("DeleteNamespace")?;
     remove(&ruler, &tenant(&extensions)?, NO_NAMESPACE, |placed| placed.namespace == namespace).await
 }
 
@@ -151,6 +172,7 @@ async fn delete_group(
     Path((namespace, name)): Path<(String, String)>,
     extensions: Extensions,
 ) -> Result<Response, Refused> {
+    ruler.0.registry.supports("DeleteRuleGroup")?;
     remove(&ruler, &tenant(&extensions)?, NO_GROUP, |placed| placed.namespace == namespace && placed.group.name == name).await
 }
 
@@ -170,17 +192,12 @@ fn answer(status: StatusCode, data: Value, error: &str) -> Response {
     (status, axum::Json(json!({"status": word, "data": data, "errorType": kind, "error": error}))).into_response()
 }
 
-/// The groups of a tenant that this ruler evaluates, or is about to, by namespace and name.
-fn of_tenant(ruler: &Ruler, tenant: &TenantId) -> Vec<Arc<Running>> {
-    ruler.0.running.lock().values().filter(|running| running.key.0 == *tenant && ruler.0.share.is_mine(running.hash())).cloned().collect()
-}
-
-async fn states(State(ruler): State<Ruler>, RawQuery(query): RawQuery, extensions: Extensions) -> Response {
+async fn states(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensions) -> Response {
     let tenant = match tenant(&extensions) {
         Ok(tenant) => tenant,
         Err(error) => return (error.status(), error.body()).into_response(),
     };
-    let params: Vec<(String, String)> = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect();
+    let params = params(query);
     let all = |name: &str| -> Vec<&str> {
         let with_brackets = format!("{name}[]");
         params.iter().filter(|(known, _)| known == name || *known == with_brackets).map(|(_, value)| value.as_str()).collect()
@@ -193,26 +210,21 @@ async fn states(State(ruler): State<Ruler>, RawQuery(query): RawQuery, extension
     let (names, groups, files) = (all("rule_name"), all("rule_group"), all("file"));
     let is_wanted = |rule: &Rule| (kind.is_empty() || (kind == "alert") == rule.is_alert()) && is_asked(&names, rule.name());
     let shown =
-        of_tenant(&ruler, &tenant).into_iter().filter(|running| is_asked(&files, &running.key.1) && is_asked(&groups, &running.key.2));
+        ruler.0.groups_of(&tenant).into_iter().filter(|running| is_asked(&files, &running.key.1) && is_asked(&groups, &running.key.2));
     let shown = shown.map(|running| {
-        let states = running.states.lock().clone();
-        let rules: Vec<Value> = running
-            .group
-            .rules
-            .iter()
-            .zip(&states)
-            .filter(|(rule, _)| is_wanted(rule))
-            .map(|(rule, state)| shown_rule(rule, state))
-            .collect();
-        let evaluated: Vec<_> = states.iter().filter_map(|state| state.evaluated).collect();
+        let current = running.current.lock().clone();
+        let rules = current.rules().zip(&current.compiled.warnings).filter(|((rule, _), _)| is_wanted(rule));
+        let rules: Vec<Value> =
+            rules.map(|((rule, state), warnings)| shown_rule(rule, state, current.send_error.as_ref(), warnings)).collect();
+        let evaluated = current.states.iter().find_map(|state| state.evaluated);
         json!({
             "name": running.key.2,
             "file": running.key.1,
             "rules": rules,
-            "interval": running.interval.as_secs_f64(),
-            "limit": running.group.limit,
-            "lastEvaluation": evaluated.first().map_or_else(never, |(at, _)| written(*at)),
-            "evaluationTime": evaluated.iter().map(|(_, took)| took.as_secs_f64()).sum::<f64>(),
+            "interval": current.compiled.interval.as_secs_f64(),
+            "limit": current.compiled.group.limit,
+            "lastEvaluation": evaluated.map_or_else(never, |(at, _)| written(at)),
+            "evaluationTime": evaluated.map_or(0.0, |(_, took)| took.as_secs_f64()),
         })
     });
     let is_narrowed = !kind.is_empty() || !names.is_empty();
@@ -226,8 +238,8 @@ async fn alerts(State(ruler): State<Ruler>, extensions: Extensions) -> Response 
         Ok(tenant) => tenant,
         Err(error) => return (error.status(), error.body()).into_response(),
     };
-    let of_group = |running: Arc<Running>| running.states.lock().iter().flat_map(shown_alerts).collect::<Vec<_>>();
-    let alerts: Vec<Value> = of_tenant(&ruler, &tenant).into_iter().flat_map(of_group).collect();
+    let of_group = |running: Arc<Running>| running.current.lock().states.iter().flat_map(shown_alerts).collect::<Vec<_>>();
+    let alerts: Vec<Value> = ruler.0.groups_of(&tenant).into_iter().flat_map(of_group).collect();
     answer(StatusCode::OK, json!({ "alerts": alerts }), "")
 }
 
@@ -236,8 +248,9 @@ fn never() -> String {
     "0001-01-01T00:00:00Z".to_owned()
 }
 
-fn shown_rule(rule: &Rule, state: &RuleState) -> Value {
-    let health = match (&state.error, state.evaluated) {
+fn shown_rule(rule: &Rule, state: &RuleState, send_error: Option<&String>, warnings: &[String]) -> Value {
+    let error = state.error.as_ref().or(send_error.filter(|_| rule.is_alert()));
+    let health = match (error, state.evaluated) {
         (_, None) => "unknown",
         (Some(_), _) => "err",
         (None, _) => "ok",
@@ -247,11 +260,14 @@ fn shown_rule(rule: &Rule, state: &RuleState) -> Value {
         "query": rule.expr,
         "labels": rule.labels,
         "health": health,
-        "lastError": state.error.clone().unwrap_or_default(),
+        "lastError": error.cloned().unwrap_or_default(),
         "lastEvaluation": state.evaluated.map_or_else(never, |(at, _)| written(at)),
         "evaluationTime": state.evaluated.map_or(0.0, |(_, took)| took.as_secs_f64()),
-        "type": if rule.is_alert() { "alerting" } else { "recording" },
+        "type": rule.kind(),
     });
+    if !warnings.is_empty() {
+        shown["warnings"] = json!(warnings);
+    }
     if rule.is_alert() {
         let is = |wanted: AlertState| state.alerts.iter().any(|alert| alert.state == wanted);
         let of_all = if is(AlertState::Firing) {

@@ -1,28 +1,40 @@
-//! The ruler: asks metric queries again and again, and tells Alertmanager what it finds.
+//! The ruler: evaluates metric queries on a schedule, sends alerts to Alertmanager and recorded samples to Prometheus.
 //!
-//! Rules come in groups ([`Group`], as Prometheus' files have them), from files of a folder and from the object store, where the API puts them (`registry`). Each group
-//! is evaluated in its interval (`running`). What its rules find goes through the states of alerts (`alert`), and on to Alertmanager (`notify`); what they record
-//! goes to Prometheus (`record`). Alerts that are
-//! pending or firing are kept in the object store, so that they survive a restart.
+//! - `group` reads and validates rules, `lint` warns about valid ones, `check` finds line and column for both. `registry` loads them from a folder and from
+//!   the object store, where the API (`http`) puts them.
+//! - `evaluate` runs the rules of a group at one time through [`skald_rpc::Querier`] and moves their alerts through the state machine in `alert`. The server
+//!   and `unit_test` share it.
+//! - `running` is the task of a group: it follows the `schedule`, catches up, and keeps its state in the object store (`saved`).
+//! - `send` delivers alerts and samples.
 //!
 //! An answer that may lack entries changes no alert: it neither fires nor resolves one.
 
 mod alert;
+mod batch;
+mod check;
+mod evaluate;
+mod expr;
 mod group;
 mod http;
+mod lint;
+mod lookups;
+mod memory;
 mod metrics;
-mod notify;
-mod record;
 mod registry;
 mod ruler;
 mod running;
-mod target;
+mod saved;
+mod schedule;
+mod send;
+mod unit_test;
 
+pub use check::{Checked, Finding, check};
 pub use group::{Group, Rule, RuleFile, WrongRule, namespaces};
 pub use metrics::Metrics;
 pub use registry::FOLDER as RULES;
-pub use ruler::{All, Ask, Parts, Ruler, Sample, Share};
-pub use running::FOLDER as ALERTS;
+pub use ruler::{All, Parts, Ruler, Share};
+pub use saved::FOLDER as ALERTS;
+pub use unit_test::{TestFile, TestResult};
 
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,17 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 /// Every metric of the ruler.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Metrics {
     pub(crate) groups: Gauge,
     pub(crate) evaluations: Counter,
     pub(crate) evaluation_failures: Counter,
     pub(crate) missed: Counter,
+    pub(crate) caught_up: Counter,
+    pub(crate) lag: Histogram,
     pub(crate) alerts_sent: Counter,
     pub(crate) alerts_dropped: Counter,
     pub(crate) notification_failures: Counter,
@@ -20,7 +23,20 @@ pub struct Metrics {
 impl Metrics {
     /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
-        let metrics = Metrics::default();
+        let metrics = Metrics {
+            groups: Gauge::default(),
+            evaluations: Counter::default(),
+            evaluation_failures: Counter::default(),
+            missed: Counter::default(),
+            caught_up: Counter::default(),
+            alerts_sent: Counter::default(),
+            alerts_dropped: Counter::default(),
+            notification_failures: Counter::default(),
+            queue: Gauge::default(),
+            recorded_writes: Counter::default(),
+            recorded_failures: Counter::default(),
+            lag: Histogram::new([0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0]),
+        };
         let registry = registry.sub_registry_with_prefix("ruler");
         registry.register("groups", "Groups of rules that are evaluated", metrics.groups.clone());
         registry.register("evaluations", "Evaluations of rules", metrics.evaluations.clone());
@@ -29,11 +45,13 @@ impl Metrics {
             "Evaluations that failed, or of which the answer was not whole",
             metrics.evaluation_failures.clone(),
         );
+        registry.register("missed_iterations", "Evaluations of groups that were missed and not caught up", metrics.missed.clone());
         registry.register(
-            "missed_iterations",
-            "Evaluations of groups that were left out since the one before took too long",
-            metrics.missed.clone(),
+            "caught_up_iterations",
+            "Evaluations of groups that were run an interval or more late",
+            metrics.caught_up.clone(),
         );
+        registry.register("lag_seconds", "Time from when the evaluation of a group was due until it was done", metrics.lag.clone());
         registry.register("alerts_sent", "Alerts that an Alertmanager took", metrics.alerts_sent.clone());
         registry.register("alerts_dropped", "Alerts that were given up since too many waited", metrics.alerts_dropped.clone());
         registry.register(

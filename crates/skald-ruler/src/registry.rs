@@ -1,9 +1,9 @@
 //! Where rules come from: files of a folder, which the server only reads, and documents in the object store, which the API changes.
 
-use crate::{Group, RuleFile, WrongRule};
+use crate::{Group, check};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_config::decode_text;
+use skald_config::{RulerConfig, decode_text};
 use skald_model::seam::{Disk, Seams, Stopped, run_blocking};
 use skald_model::{ErrorKind, TenantId};
 use skald_runtime::chain;
@@ -52,6 +52,9 @@ pub(crate) enum RegistryError {
     Refused(String),
     #[error("{0}")]
     NotFound(&'static str),
+    /// Grafana knows by these words that rules cannot be edited.
+    #[error("{0} unsupported in rule local store")]
+    FilesOnly(&'static str),
 }
 
 impl RegistryError {
@@ -63,6 +66,7 @@ impl RegistryError {
             Self::Busy => ErrorKind::Unavailable,
             Self::Refused(_) => ErrorKind::InvalidInput,
             Self::NotFound(_) => ErrorKind::NotFound,
+            Self::FilesOnly(_) => ErrorKind::Internal,
         }
     }
 }
@@ -71,6 +75,8 @@ pub(crate) struct Registry {
     store: Arc<dyn ObjectStore>,
     seams: Seams,
     directory: Option<PathBuf>,
+    /// Whether the store is not used, as with Loki's local storage.
+    is_files_only: bool,
     /// Number of the last document of each tenant, and what it says.
     known: Mutex<HashMap<TenantId, (u64, Vec<Placed>)>>,
     /// Owner of each file, and the groups that it had when it could be read.
@@ -78,12 +84,23 @@ pub(crate) struct Registry {
 }
 
 impl Registry {
-    pub(crate) fn new(store: Arc<dyn ObjectStore>, seams: Seams, directory: Option<PathBuf>) -> Self {
-        Registry { store, seams, directory, known: Mutex::default(), files: Mutex::default() }
+    pub(crate) fn new(store: Arc<dyn ObjectStore>, seams: Seams, config: &RulerConfig) -> Self {
+        let local = config.storage.local_directory();
+        let (directory, is_files_only) = (local.or(config.directory.as_ref()).cloned(), local.is_some());
+        Registry { store, seams, directory, is_files_only, known: Mutex::default(), files: Mutex::default() }
+    }
+
+    /// Refuses an operation of the API that needs the store, if that is not used.
+    pub(crate) fn supports(&self, operation: &'static str) -> Result<(), RegistryError> {
+        if self.is_files_only { Err(RegistryError::FilesOnly(operation)) } else { Ok(()) }
     }
 
     /// All groups. Of one that a file and the API have, the file's counts.
     pub(crate) async fn load(&self) -> Result<BTreeMap<Key, Group>, RegistryError> {
+        self.read_files().await;
+        if self.is_files_only {
+            return Ok(self.of_files());
+        }
         let mut newest: HashMap<TenantId, u64> = HashMap::new();
         for meta in self.store.list(FOLDER).await.map_err(RegistryError::List)? {
             let Some((tenant, number)) = meta.name.strip_prefix(FOLDER).and_then(|name| name.split_once('/')) else { continue };
@@ -109,7 +126,7 @@ impl Registry {
             };
             all.extend(groups.into_iter().map(|placed| ((tenant.clone(), placed.namespace, placed.group.name.clone()), placed.group)));
         }
-        all.extend(self.read_files().await);
+        all.extend(self.of_files());
         Ok(all)
     }
 
@@ -125,8 +142,12 @@ impl Registry {
         Ok((number, document))
     }
 
-    /// The groups that the API set for a tenant.
+    /// The groups that the API lists for a tenant.
     pub(crate) async fn of_tenant(&self, tenant: &TenantId) -> Result<Vec<Placed>, RegistryError> {
+        if self.is_files_only {
+            let own = self.of_files().into_iter().filter(|(key, _)| key.0 == *tenant);
+            return Ok(own.map(|((_, namespace, _), group)| Placed { namespace, group }).collect());
+        }
         Ok(self.read(tenant).await?.1.groups)
     }
 
@@ -150,15 +171,18 @@ impl Registry {
         Err(RegistryError::Busy)
     }
 
-    /// The groups of the folder's files. What cannot be read stays as it was.
-    async fn read_files(&self) -> BTreeMap<Key, Group> {
-        let Some(directory) = self.directory.clone() else { return BTreeMap::new() };
+    /// Reads the folder. What cannot be read stays as it was.
+    async fn read_files(&self) {
+        let Some(directory) = self.directory.clone() else { return };
         let disk = self.seams.disk.clone();
-        match run_blocking(self.seams.spawner.as_ref(), move || texts(disk.as_ref(), &directory)).await {
+        match run_blocking(self.seams.spawner.as_ref(), move || read_folder(disk.as_ref(), &directory)).await {
             Ok(Ok(found)) => self.take_files(found),
             Ok(Err(error)) => warn!(error = chain(&error), "cannot read the folder of rules, those of before stay in force"),
             Err(Stopped) => {}
         }
+    }
+
+    fn of_files(&self) -> BTreeMap<Key, Group> {
         let mut all = BTreeMap::new();
         for (path, (tenant, groups)) in self.files.lock().iter() {
             let namespace = path.file_name().unwrap_or_default().to_string_lossy();
@@ -167,35 +191,41 @@ impl Registry {
         all
     }
 
-    fn take_files(&self, found: Vec<(TenantId, PathBuf, Option<String>)>) {
+    fn take_files(&self, found: Vec<(TenantId, PathBuf, Result<Vec<Group>, String>)>) {
         let mut files = self.files.lock();
         files.retain(|path, _| found.iter().any(|(_, known, _)| known == path));
-        for (tenant, path, text) in found {
-            let parsed = text.ok_or_else(|| WrongRule("it is no text".to_owned())).and_then(|text| RuleFile::parse(&text));
-            let checked = parsed.and_then(|file| match file.problems().into_iter().next() {
-                Some(problem) => Err(problem),
-                None => Ok(file.groups),
-            });
+        for (tenant, path, checked) in found {
             match checked {
                 Ok(groups) => drop(files.insert(path, (tenant, groups))),
-                Err(why) => warn!(file = %path.display(), %why, "a file of rules is wrong, its rules of before stay in force"),
+                Err(why) => warn!(why, "a rule file is wrong, keeping its previous rules"),
             }
         }
     }
 }
 
 /// Files of all tenants: `<folder>/<tenant>/<file>`. What begins with a dot is left out, as Kubernetes puts it beside what it mounts.
-fn texts(disk: &dyn Disk, directory: &Path) -> std::io::Result<Vec<(TenantId, PathBuf, Option<String>)>> {
+fn read_folder(disk: &dyn Disk, directory: &Path) -> std::io::Result<Vec<(TenantId, PathBuf, Result<Vec<Group>, String>)>> {
     let mut found = Vec::new();
     for entry in disk.list(directory)?.into_iter().filter(|entry| !entry.name.starts_with('.')) {
         let Ok(tenant) = TenantId::parse(&entry.name) else { continue };
-        // A file in the folder itself is of no tenant.
-        let Ok(files) = disk.list(&directory.join(&entry.name)) else { continue };
+        let files = match disk.list(&directory.join(&entry.name)) {
+            Ok(files) => files,
+            Err(error) => {
+                warn!(name = entry.name, %error, "not a folder of rules: files belong in <directory>/<tenant>/, or fake/ without tenants");
+                continue;
+            }
+        };
         for file in files.into_iter().filter(|file| !file.name.starts_with('.') && !file.is_dir) {
             let path = directory.join(&entry.name).join(&file.name);
-            let text = decode_text(&disk.read(&path)?).ok().map(|text| text.into_owned());
-            found.push((tenant.clone(), path, text));
+            let groups = read_file(disk, &path);
+            found.push((tenant.clone(), path, groups));
         }
     }
     Ok(found)
+}
+
+fn read_file(disk: &dyn Disk, path: &Path) -> Result<Vec<Group>, String> {
+    let bytes = disk.read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let text = decode_text(&bytes).map_err(|error| format!("{}: {error}", path.display()))?;
+    Ok(check(&text).map_err(|errors| errors[0].in_file(path))?.file.groups)
 }

@@ -1,291 +1,247 @@
-//! A group while it is evaluated, and what its rules found.
+//! The task of one group: evaluates the ticks that are due, sends what they found, and saves its state.
 
-use crate::alert::{Alert, Alerts, Found, Patience, Texts};
-use crate::notify::Message;
-use crate::record::STALE;
+use crate::Rule;
+use crate::evaluate::{Compiled, Context, RuleState};
 use crate::registry::Key;
-use crate::ruler::{Sample, Shared};
-use crate::{Group, Rule};
+use crate::ruler::Shared;
+use crate::saved::{SavedRule, carry_over};
+use crate::schedule::Schedule;
+use crate::send::Message;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
-use skald_logql::template::{Dialect, LabelMap, Subject, Template};
-use skald_model::Timestamp;
+use skald_model::{ErrorKind, TimeRange, Timestamp};
 use skald_runtime::chain;
-use skald_store::{ObjectStore, StoreError};
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tracing::warn;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::Xxh3;
 
-/// Alerts that are pending or firing, in a folder for each tenant.
-pub const FOLDER: &str = "~alerts/";
+/// Longest time between two looks at who owns the group, and at the watermark.
+const POLL: Duration = Duration::from_secs(5);
+/// Alertmanager ends an alert after this many resends have failed to arrive.
+const RESENDS_VALID: u32 = 4;
 
+/// A group and the state of its rules. Only its task changes them.
 pub(crate) struct Running {
     pub(crate) key: Key,
-    pub(crate) group: Group,
-    pub(crate) interval: Duration,
-    templates: Vec<Templates>,
-    pub(crate) states: Mutex<Vec<RuleState>>,
-    /// What the store has of its alerts.
-    saved: Mutex<Vec<Saved>>,
-    /// Whether another version of it runs, or none.
-    pub(crate) is_gone: AtomicBool,
-    /// Whether this ruler evaluates it, and knows what was found before.
-    pub(crate) is_ours: AtomicBool,
+    pub(crate) current: Mutex<Current>,
 }
 
-/// Labels and annotations of a rule.
-struct Templates {
-    labels: Vec<(String, Template)>,
-    annotations: Vec<(String, Template)>,
+#[derive(Clone)]
+pub(crate) struct Current {
+    pub(crate) compiled: Arc<Compiled>,
+    pub(crate) states: Vec<RuleState>,
+    /// Why the tenant's Alertmanager settings cannot be used.
+    pub(crate) send_error: Option<String>,
+    schedule: Schedule,
 }
 
-/// What came of a rule.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct RuleState {
-    pub(crate) alerts: Alerts,
-    /// Why the last evaluation failed.
-    pub(crate) error: Option<String>,
-    /// Labels of the series that it recorded last.
-    recorded: BTreeSet<Texts>,
-    /// When it was evaluated last, and how long that took.
-    pub(crate) evaluated: Option<(Timestamp, Duration)>,
+/// How far the ruler that owns the group is.
+struct Progress {
+    /// Ticks up to this time are dealt with.
+    done: Timestamp,
+    /// No evaluation before this time: the querier was unavailable.
+    retry_at: Timestamp,
+    /// `done` and the digest of the alerts, as this ruler saved them last.
+    saved: Option<(Timestamp, u64)>,
 }
 
-/// Alerts of a rule, which is known by its name and expression.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Saved {
-    rule: String,
-    expr: String,
-    alerts: Vec<Alert>,
+impl Current {
+    fn new(key: &Key, compiled: Arc<Compiled>, earlier: Vec<(Rule, RuleState)>) -> Self {
+        let (states, schedule) = (carry_over(&compiled.group.rules, earlier), Schedule::of(&key.0, &compiled));
+        Current { compiled, states, send_error: None, schedule }
+    }
+
+    pub(crate) fn rules(&self) -> impl Iterator<Item = (&Rule, &RuleState)> {
+        self.compiled.group.rules.iter().zip(&self.states)
+    }
 }
 
 impl Running {
-    pub(crate) fn new(key: Key, group: Group, interval: Duration) -> Self {
-        let interval = if group.interval.is_zero() { interval } else { group.interval };
-        let templates = group.rules.iter().map(|rule| Templates::of(&group, rule)).collect();
-        let states = Mutex::new(vec![RuleState::default(); group.rules.len()]);
-        Running {
-            key,
-            interval,
-            templates,
-            states,
-            saved: Mutex::default(),
-            is_gone: AtomicBool::new(false),
-            is_ours: AtomicBool::new(false),
-            group,
-        }
+    pub(crate) fn new(key: Key, compiled: Arc<Compiled>) -> Self {
+        Running { current: Mutex::new(Current::new(&key, compiled, Vec::new())), key }
     }
 
-    pub(crate) fn hash(&self) -> u128 {
-        xxh3_128(format!("{}\0{}\0{}", self.key.0, self.key.1, self.key.2).as_bytes())
-    }
-
-    /// The first time after `now` at which it is to be evaluated. Groups are spread over the interval, each always at the same place.
-    pub(crate) fn next(&self, now: Timestamp) -> Timestamp {
-        let interval = i64::try_from(self.interval.as_nanos()).unwrap_or(i64::MAX).max(1);
-        let offset = (self.hash() % interval as u128) as i64;
-        Timestamp(((now.0 - offset).div_euclid(interval) + 1).saturating_mul(interval).saturating_add(offset))
-    }
-
-    /// Evaluates all rules at a time, one after the other.
-    pub(crate) async fn evaluate(&self, ruler: &Shared, at: Timestamp) {
-        let clock = &ruler.seams.clock;
-        for (number, rule) in self.group.rules.iter().enumerate() {
-            let begun = clock.monotonic();
-            let answer = ruler.ask.ask(&self.key.0, &rule.expr, at.minus(self.group.query_offset), rule.name()).await;
-            let took = clock.monotonic().saturating_sub(begun);
-            let kept = match (answer, rule.is_alert()) {
-                (Ok(samples), false) => self.record(ruler, number, samples, at).await.map(|()| Vec::new()),
-                (answer, _) => answer,
-            };
-            let told = {
-                let mut states = self.states.lock();
-                let state = &mut states[number];
-                let error = kept.and_then(|samples| self.take(ruler, number, state, samples, at)).err();
-                ruler.metrics.evaluations.inc();
-                if let Some(why) = &error {
-                    ruler.metrics.evaluation_failures.inc();
-                    if state.error.is_none() {
-                        warn!(tenant = %self.key.0, group = self.key.2, rule = rule.name(), why, "a rule cannot be evaluated, its alerts stay as they are");
-                    }
-                }
-                (state.error, state.evaluated) = (error, Some((at, took)));
-                // Also where the evaluation failed: an alert of which Alertmanager hears nothing more would end there.
-                state.alerts.take_due(at, ruler.config.resend_delay)
-            };
-            ruler.notifier.send(&self.key.0, told.into_iter().map(|alert| self.message(ruler, rule, alert, at)).collect());
-        }
-        self.save(ruler.store.as_ref()).await;
-    }
-
-    fn check_limit(&self, count: usize, of: &str) -> Result<(), String> {
-        match self.group.limit {
-            limit if limit > 0 && count > limit => Err(format!("exceeded limit of {limit} with {count} {of}")),
-            _ => Ok(()),
-        }
-    }
-
-    /// Takes in what the expression of a rule gave.
-    fn take(&self, ruler: &Shared, number: usize, state: &mut RuleState, samples: Vec<Sample>, at: Timestamp) -> Result<(), String> {
-        let rule = &self.group.rules[number];
-        self.check_limit(samples.len(), "alerts").inspect_err(|_| state.alerts.clear(at))?;
-        let found: Vec<Found> = samples.into_iter().map(|sample| self.templates[number].found(ruler, rule, sample)).collect();
-        let different: BTreeSet<&Texts> = found.iter().map(|found| &found.labels).collect();
-        if different.len() < found.len() {
-            return Err("vector contains metrics with the same labelset after applying alert labels".to_owned());
-        }
-        state.alerts.update(found, Patience { lasts: rule.lasts, keep_firing_for: rule.keep_firing_for }, at);
-        Ok(())
-    }
-
-    /// Keeps what a recording rule gave, to be sent. A series that is there no more is said to have ended.
-    async fn record(&self, ruler: &Shared, number: usize, samples: Vec<Sample>, at: Timestamp) -> Result<(), String> {
-        let recorder = ruler.recorder.as_ref().ok_or("recorded samples have nowhere to go: set ruler.remote_write_url")?;
-        let rule = &self.group.rules[number];
-        self.check_limit(samples.len(), "series")?;
-        let named = |sample: Sample| {
-            let Found { mut labels, value, .. } = self.templates[number].found(ruler, rule, sample);
-            labels.remove("alertname");
-            for (name, value) in &ruler.config.external_labels {
-                labels.entry(name.clone()).or_insert_with(|| value.clone());
+    /// Runs the newest of `versions` until their sender is dropped.
+    pub(crate) async fn run(self: Arc<Self>, ruler: Arc<Shared>, mut versions: watch::Receiver<Arc<Compiled>>) {
+        let (clock, mut progress) = (&ruler.seams.clock, None);
+        let mut awake_at = clock.now();
+        loop {
+            tokio::select! {
+                biased;
+                changed = versions.changed() => match changed {
+                    Ok(()) => self.replace(versions.borrow_and_update().clone()),
+                    Err(_) => break,
+                },
+                () = clock.sleep(since(clock.now(), self.schedule().next(awake_at)).min(POLL)) => {}
             }
-            labels.insert("__name__".to_owned(), rule.record.clone());
-            (labels, value)
-        };
-        let mut all: Vec<(Texts, f64)> = samples.into_iter().map(named).collect();
-        let now: BTreeSet<Texts> = all.iter().map(|(labels, _)| labels.clone()).collect();
-        if now.len() < all.len() {
-            return Err("vector contains metrics with the same labelset after applying rule labels".to_owned());
+            let asleep_at = std::mem::replace(&mut awake_at, clock.now());
+            if !ruler.owns(&self.key) {
+                progress = None;
+                self.current.lock().states.fill(RuleState::default());
+            } else if progress.is_none() {
+                progress = self.restore(&ruler, asleep_at).await;
+            }
+            if let Some(progress) = &mut progress {
+                tokio::select! {
+                    biased;
+                    () = self.work(&ruler, progress) => {}
+                    () = self.keep_alerts_alive(&ruler) => {}
+                }
+            }
         }
-        let before = std::mem::replace(&mut self.states.lock()[number].recorded, now);
-        let ended = before.difference(&self.states.lock()[number].recorded).map(|labels| (labels.clone(), STALE)).collect::<Vec<_>>();
-        all.extend(ended);
-        recorder.record(&self.key.0, all, at).await
-    }
-
-    fn message(&self, ruler: &Shared, rule: &Rule, alert: Alert, at: Timestamp) -> Message {
-        let lasts = 4 * self.interval.max(ruler.config.resend_delay);
-        let mut labels = alert.labels;
-        for (name, value) in &ruler.config.external_labels {
-            labels.entry(name.clone()).or_insert_with(|| value.clone());
-        }
-        Message {
-            labels,
-            annotations: alert.annotations,
-            starts_at: written(Timestamp(alert.active_at)),
-            ends_at: written(alert.resolved_at.map_or_else(|| at.plus(lasts), Timestamp)),
-            generator_url: ruler.link(&rule.expr),
-        }
-    }
-
-    fn name(&self) -> String {
-        format!("{FOLDER}{}/{:032x}", self.key.0, self.hash())
-    }
-
-    /// Keeps the alerts in the store, where they changed.
-    async fn save(&self, store: &dyn ObjectStore) {
-        let now = self.kept();
-        let is_same = |one: &Alert, two: &Alert| {
-            let times = |alert: &Alert| (alert.state, alert.active_at, alert.resolved_at, alert.kept_since);
-            one.labels == two.labels && times(one) == times(two)
-        };
+        if ruler.owns(&self.key)
+            && let Err(error) = ruler.saved.remove(&self.key).await
         {
-            let saved = self.saved.lock();
-            let pairs = saved.iter().flat_map(|rule| &rule.alerts).zip(now.iter().flat_map(|rule| &rule.alerts));
-            let count = |rules: &[Saved]| rules.iter().map(|rule| rule.alerts.len()).collect::<Vec<_>>();
-            if count(&saved) == count(&now) && pairs.into_iter().all(|(one, two)| is_same(one, two)) {
+            warn!(error = chain(&error), group = self.key.2, "cannot remove the state of a deleted rule group");
+        }
+    }
+
+    fn schedule(&self) -> Schedule {
+        self.current.lock().schedule
+    }
+
+    fn compiled(&self) -> Arc<Compiled> {
+        self.current.lock().compiled.clone()
+    }
+
+    fn replace(&self, compiled: Arc<Compiled>) {
+        let mut current = self.current.lock();
+        let earlier = current.rules().map(|(rule, state)| (rule.clone(), state.clone())).collect();
+        *current = Current::new(&self.key, compiled, earlier);
+    }
+
+    /// Goes on from the saved state. A group without one starts after `start`.
+    async fn restore(&self, ruler: &Shared, start: Timestamp) -> Option<Progress> {
+        let failed = |error| warn!(error = chain(&error), group = self.key.2, "cannot read the state of a rule group, retrying");
+        let earlier = ruler.saved.load(&self.key).await.map_err(failed).ok()?;
+        let answered_at = earlier.iter().filter_map(|(_, state)| state.answered_at).max();
+        let current = Current::new(&self.key, self.compiled(), earlier);
+        *self.current.lock() = current;
+        Some(Progress { done: answered_at.unwrap_or(start), retry_at: start, saved: None })
+    }
+
+    async fn work(&self, ruler: &Shared, progress: &mut Progress) {
+        if ruler.notifier.is_idle(&self.key.0) {
+            self.current.lock().states.iter_mut().for_each(|state| state.alerts.confirm_delivery());
+        }
+        self.catch_up(ruler, progress).await;
+        self.send_due(ruler);
+        self.save(ruler, progress).await;
+    }
+
+    /// Resends while a query or the store is slow: Alertmanager would resolve alerts that it hears nothing of.
+    async fn keep_alerts_alive(&self, ruler: &Shared) {
+        loop {
+            ruler.seams.clock.sleep(self.compiled().interval).await;
+            self.send_due(ruler);
+        }
+    }
+
+    /// Evaluates the ticks that are due, oldest first.
+    async fn catch_up(&self, ruler: &Shared, progress: &mut Progress) {
+        let (schedule, now, metrics) = (self.schedule(), ruler.seams.clock.now(), &ruler.metrics);
+        // A clock that was far ahead must not stop the group until then.
+        if progress.done.max(progress.retry_at) > schedule.next(now) {
+            (progress.done, progress.retry_at) = (now, now);
+        }
+        let overdue = schedule.latest(now.minus(ruler.config.watermark_max_wait));
+        let mut at = schedule.next(progress.done).max(schedule.back(overdue, ruler.config.max_catch_up));
+        while at.max(progress.retry_at) <= now && ruler.owns(&self.key) && (at <= overdue || self.has_arrived(ruler, at).await) {
+            if self.evaluate(ruler, at).await {
+                let missed = schedule.between(progress.done, at);
+                if missed > 0 {
+                    warn!(tenant = %self.key.0, group = self.key.2, missed, "evaluations of a rule group were skipped");
+                }
+                metrics.missed.inc_by(missed);
+                metrics.caught_up.inc_by(u64::from(at < overdue));
+                metrics.lag.observe(since(at, ruler.seams.clock.now()).as_secs_f64());
+                (progress.done, at) = (at, schedule.next(at));
+                self.send_due(ruler);
+            } else if at < overdue {
+                // Old data that cannot be read must not hold up the present.
+                at = overdue;
+            } else {
+                progress.retry_at = schedule.next(now);
+            }
+        }
+    }
+
+    /// Whether every stream that the group reads, and that wrote lately, has delivered its entries up to a tick.
+    async fn has_arrived(&self, ruler: &Shared, tick: Timestamp) -> bool {
+        let compiled = self.compiled();
+        let at = tick.minus(compiled.query_offset);
+        let lately = TimeRange::new(at.minus(compiled.interval).minus(ruler.config.watermark_max_wait), ruler.seams.clock.now().plus(POLL));
+        for selector in compiled.selectors().keys() {
+            if !matches!(ruler.querier.watermark(&self.key.0, selector, lately).await, Ok(Some(watermark)) if watermark > at) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// False if the querier was unavailable for all rules, so that the tick can be tried again.
+    async fn evaluate(&self, ruler: &Shared, at: Timestamp) -> bool {
+        let (compiled, tenant, begun) = (self.compiled(), &self.key.0, ruler.seams.clock.monotonic());
+        let (rules, queried_at) = (&compiled.group.rules, at.minus(compiled.query_offset));
+        let answers = ruler.batching.evaluate(tenant, &compiled.queries, queried_at).await;
+        let results = compiled.find(Context { querier: &*ruler.querier, tenant, config: &ruler.config }, answers, queried_at).await;
+        let is_unavailable = results.iter().all(|result| result.as_ref().is_err_and(|why| why.kind == ErrorKind::Unavailable));
+        let (mut samples, mut errors) = (Vec::new(), Vec::new());
+        for ((rule, state), result) in rules.iter().zip(&mut self.current.lock().states).zip(results) {
+            let applied = result.map_err(|why| why.message).and_then(|found| compiled.apply(rule, state, found, at));
+            errors.push(applied.map(|recorded| samples.extend(recorded)).err());
+        }
+        let not_recorded = match rules.iter().all(Rule::is_alert) {
+            true => None,
+            false => ruler.recorder.record(tenant, samples, queried_at).await.err(),
+        };
+        let took = ruler.seams.clock.monotonic().saturating_sub(begun);
+        for ((rule, state), error) in rules.iter().zip(&mut self.current.lock().states).zip(errors) {
+            let error = error.or_else(|| not_recorded.clone().filter(|_| !rule.is_alert()));
+            if let (Some(why), None) = (&error, &state.error) {
+                warn!(%tenant, group = self.key.2, rule = rule.name(), why, "a rule cannot be evaluated");
+            }
+            ruler.metrics.evaluations.inc();
+            ruler.metrics.evaluation_failures.inc_by(u64::from(error.is_some()));
+            (state.error, state.evaluated) = (error, Some((at, took)));
+        }
+        !is_unavailable
+    }
+
+    /// Sends alerts that have changed or are due again, also those of rules that fail.
+    fn send_due(&self, ruler: &Shared) {
+        let (now, config) = (ruler.seams.clock.now(), &ruler.config);
+        let Current { compiled, states, send_error, schedule } = &mut *self.current.lock();
+        let valid_until = now.plus(compiled.interval.max(config.resend_delay).saturating_mul(RESENDS_VALID));
+        let mut messages = Vec::new();
+        for (rule, state) in compiled.group.rules.iter().zip(states) {
+            let due = state.alerts.take_due(schedule.latest(now), config.resend_delay);
+            messages.extend(due.into_iter().map(|alert| Message::new(alert, &rule.expr, valid_until, config)));
+        }
+        *send_error = ruler.notifier.send(&self.key.0, messages).err();
+    }
+
+    /// Saves when alerts changed or samples were recorded. Other evaluations can be repeated without harm, so only every few cost a write.
+    async fn save(&self, ruler: &Shared, progress: &mut Progress) {
+        let (rules, digest) = {
+            let (current, mut hasher) = (self.current.lock(), Xxh3::new());
+            current.states.iter().for_each(|state| state.alerts.hash_states(&mut hasher));
+            let repeatable = if current.rules().all(|(rule, _)| rule.is_alert()) { ruler.config.max_catch_up / 3 } else { 0 };
+            let is_recent = |done| done >= current.schedule.back(progress.done, repeatable);
+            let is_saved = progress.saved.is_some_and(|(done, digest)| is_recent(done) && digest == hasher.digest());
+            if is_saved || current.states.iter().all(|state| state.answered_at.is_none()) {
                 return;
             }
-        }
-        let text = serde_json::to_vec(&now).expect("alerts are plain data");
-        match store.put(&self.name(), text.into()).await {
-            Ok(()) => *self.saved.lock() = now,
-            Err(error) => {
-                warn!(error = chain(&error), group = self.key.2, "cannot keep the state of alerts, which a restart would begin anew")
-            }
-        }
-    }
-
-    /// Removes what the store has of its alerts, since there is no such group any more.
-    pub(crate) async fn forget(&self, store: &dyn ObjectStore) {
-        if let Err(error) = store.delete(&self.name()).await {
-            warn!(error = chain(&error), group = self.key.2, "cannot remove the alerts of a group that is gone");
-        }
-    }
-
-    /// Its rules with alerts.
-    pub(crate) fn kept(&self) -> Vec<Saved> {
-        let states = self.states.lock();
-        let rules = self.group.rules.iter().zip(states.iter());
-        let saved = rules.map(|(rule, state)| Saved {
-            rule: rule.name().to_owned(),
-            expr: rule.expr.clone(),
-            alerts: state.alerts.iter().cloned().collect(),
-        });
-        saved.filter(|rule| !rule.alerts.is_empty()).collect()
-    }
-
-    /// Goes on with alerts that an earlier version of the group had.
-    pub(crate) fn take_over(&self, saved: Vec<Saved>) {
-        let mut states = self.states.lock();
-        for (rule, state) in self.group.rules.iter().zip(states.iter_mut()) {
-            if let Some(known) = saved.iter().find(|known| known.rule == rule.name() && known.expr == rule.expr) {
-                state.alerts = Alerts::of(known.alerts.clone());
-            }
-        }
-        drop(states);
-        *self.saved.lock() = saved;
-        self.is_ours.store(true, Ordering::Relaxed);
-    }
-
-    /// The alerts that an earlier process left in the store.
-    pub(crate) async fn restored(&self, store: &dyn ObjectStore) -> Result<Vec<Saved>, StoreError> {
-        let (name, folder) = (self.name(), format!("{FOLDER}{}/", self.key.0));
-        let Some(meta) = store.list(&folder).await?.into_iter().find(|meta| meta.name == name) else { return Ok(Vec::new()) };
-        let text = store.get_range(&name, 0..meta.size).await?;
-        Ok(serde_json::from_slice(&text).unwrap_or_else(|error| {
-            warn!(%error, name, "the state of alerts cannot be understood, they begin anew");
-            Vec::new()
-        }))
-    }
-}
-
-impl Templates {
-    fn of(group: &Group, rule: &Rule) -> Self {
-        let compile = |(name, text): (&String, &String)| Some((name.clone(), Template::compile("alert", text, Dialect::Alert).ok()?));
-        let mut labels = group.labels.clone();
-        labels.extend(rule.labels.clone());
-        Templates {
-            labels: labels.iter().filter_map(compile).collect(),
-            annotations: rule.annotations.iter().filter_map(compile).collect(),
-        }
-    }
-
-    /// The alert of a sample.
-    fn found(&self, ruler: &Shared, rule: &Rule, sample: Sample) -> Found {
-        let seen =
-            LabelMap::of_alert(&pairs(&sample.labels), sample.value, &pairs(&ruler.config.external_labels), &ruler.config.external_url);
-        let now = ruler.seams.clock.now().0;
-        let render = |(name, template): &(String, Template)| {
-            let rendered = template.render(Subject { line: b"", timestamp: now, now, labels: &seen });
-            (name.clone(), rendered.unwrap_or_else(|why| format!("<error expanding template: {why}>")))
+            (current.rules().map(|(rule, state)| SavedRule::of(rule, state)).collect::<Vec<_>>(), hasher.digest())
         };
-        let mut labels = sample.labels.clone();
-        labels.remove("__name__");
-        labels.extend(self.labels.iter().map(render));
-        labels.insert("alertname".to_owned(), rule.alert.clone());
-        labels.retain(|_, value| !value.is_empty());
-        Found { labels, annotations: self.annotations.iter().map(render).collect(), value: sample.value }
+        match ruler.saved.save(&self.key, &rules).await {
+            Ok(()) => progress.saved = Some((progress.done, digest)),
+            Err(error) => warn!(error = chain(&error), group = self.key.2, "cannot save the state of a rule group, retrying"),
+        }
     }
 }
 
-fn pairs(texts: &Texts) -> Vec<(&str, &str)> {
-    texts.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
-}
-
-/// RFC 3339, as Alertmanager reads it.
-pub(crate) fn written(at: Timestamp) -> String {
-    jiff::Timestamp::from_nanosecond(i128::from(at.0)).unwrap_or_default().to_string()
+fn since(earlier: Timestamp, later: Timestamp) -> Duration {
+    crate::alert::passed(earlier.0, later)
 }

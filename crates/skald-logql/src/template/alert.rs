@@ -1,10 +1,10 @@
-//! The functions that templates of alerts have beside those of LogQL, as in Prometheus. What would ask further queries is left out.
+//! The functions that templates of alerts have beside those of LogQL, as in Prometheus.
 
 use super::functions::text;
-use super::numbers;
 use super::signature::{Kind, Pure, Run, Signature};
 use super::strings;
-use super::value::Value;
+use super::value::{Map, Value};
+use super::{lookups, numbers};
 use crate::units::parse_duration;
 use regex::bytes::Regex;
 use std::collections::HashMap;
@@ -12,12 +12,13 @@ use std::sync::LazyLock;
 
 type Got = Result<Value, String>;
 
+const ARGS_MAX: usize = 16;
 const LARGE: [&str; 9] = ["", "k", "M", "G", "T", "P", "E", "Z", "Y"];
 const SMALL: [&str; 9] = ["", "m", "u", "n", "p", "f", "a", "z", "y"];
 
 pub(super) static FUNCTIONS: LazyLock<HashMap<&'static str, Signature>> = LazyLock::new(|| {
     use Kind::{Any, Text};
-    let pure: [(&str, &'static [Kind], Pure); 11] = [
+    let pure: [(&str, &'static [Kind], Pure); 15] = [
         ("humanize", &[Any], |args| of_number(&args[0], humanized)),
         ("humanize1024", &[Any], |args| of_number(&args[0], humanized_1024)),
         ("humanizeDuration", &[Any], |args| of_number(&args[0], humanized_duration)),
@@ -28,6 +29,10 @@ pub(super) static FUNCTIONS: LazyLock<HashMap<&'static str, Signature>> = LazyLo
         ("toLower", &[Text], strings::lower),
         ("stripPort", &[Text], |args| Ok(Value::text(host(text(&args[0]))))),
         ("stripDomain", &[Text], |args| Ok(Value::text(&without_domain(text(&args[0]))))),
+        ("toTime", &[Any], |args| Ok(super::functions::time((numbers::float(&args[0]) * 1e9) as i64))),
+        ("urlQueryEscape", &[Text], strings::url_encode),
+        ("graphLink", &[Text], |args| link(args, 0)),
+        ("tableLink", &[Text], |args| link(args, 1)),
         ("safeHtml", &[Text], |args| Ok(args[0].clone())),
     ];
     let mut functions: HashMap<&'static str, Signature> = HashMap::new();
@@ -36,8 +41,23 @@ pub(super) static FUNCTIONS: LazyLock<HashMap<&'static str, Signature>> = LazyLo
     functions.insert("reReplaceAll", Signature { fixed: &[Text, Text, Text], rest: None, run: Run::Pattern(replace) });
     let matches = |regex: &Regex, args: &[Value]| Ok(Value::Bool(regex.is_match(text(&args[0]).as_bytes())));
     functions.insert("match", Signature { fixed: &[Text, Text], rest: None, run: Run::Pattern(matches) });
+    functions.insert("args", Signature { fixed: &[], rest: Some(Any), run: Run::Pure(numbered) });
+    functions.extend(lookups::FUNCTIONS.map(|(name, fixed, run)| (name, Signature { fixed, rest: None, run })));
     functions
 });
+
+fn link(args: &[Value], tab: u8) -> Got {
+    Ok(Value::text(&format!("/graph?g0.expr={}&g0.tab={tab}", strings::url_encode(args)?)))
+}
+
+/// `args`: a map with `arg0`, `arg1` and so on. Its results do not nest, or a loop could build a value of any depth and size.
+fn numbered(args: &[Value]) -> Got {
+    if args.len() > ARGS_MAX || args.iter().any(|arg| matches!(arg, Value::Map(map) if !map.labels && map.members.contains_key("arg0"))) {
+        return Err(format!("takes up to {ARGS_MAX} values, and no result of args"));
+    }
+    let members = args.iter().enumerate().map(|(at, arg)| (format!("arg{at}").into(), arg.clone())).collect();
+    Ok(Value::Map(Map { members, labels: false }.into()))
+}
 
 fn of_number(value: &Value, say: fn(f64) -> String) -> Got {
     let number = match value {
@@ -181,7 +201,8 @@ mod tests {
         check("{{ $labels.none }}{{ $externalLabels.cluster }} {{ $externalURL }}", "eu http://skald");
         check("{{ range $name, $value := $labels }}{{ $name }};{{ end }}", "instance;job;");
         check(r#"{{ if gt $value 1000.0 }}high{{ end }} {{ printf "%.1f" $value }}"#, "high 1234.6");
-        assert!(Template::compile("alert", r#"{{ query "up" }}"#, Dialect::Alert).is_err());
+        check(r#"{{ define "t" }}{{ .arg1 }}{{ .arg0 }}{{ end }}{{ template "t" (args 1 "a") }}"#, "a1");
+        check(r#"{{ tableLink "a > 1" }} {{ (toTime 86400).Unix }}"#, "/graph?g0.expr=a+%3E+1&g0.tab=1 86400");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::dates::Time;
 use super::methods::Method;
 use super::signature::{Kind, Run, Signature};
 use super::value::Value;
-use super::{OUTPUT_BYTES_MAX, PATTERN_WORK, Subject, Template, WORK_MAX, functions, source, strings};
+use super::{Lookups, OUTPUT_BYTES_MAX, PATTERN_WORK, Subject, Template, WORK_MAX, functions, source, strings};
 use gotmpl::parse::{BranchNode, CommandNode, Expr, ListNode, Node, Number, PipeNode, SmolStr, TemplateNode};
 use std::fmt::Write;
 
@@ -23,10 +23,10 @@ enum Stop {
 
 type Done<T> = Result<T, Stop>;
 
-pub(super) fn render(template: &Template, subject: Subject<'_>) -> Result<String, String> {
+pub(super) fn render(template: &Template, subject: Subject<'_>, lookups: Option<&dyn Lookups>) -> Result<String, String> {
     let dot = subject.labels.0.clone();
     let vars = vec![("$", dot.clone())];
-    let mut run = Renderer { template, subject, executing: template.name, vars, depth: 0, steps: 0, work: 0, out: String::new() };
+    let mut run = Renderer { template, subject, lookups, executing: template.name, vars, depth: 0, steps: 0, work: 0, out: String::new() };
     match run.list(&template.main, &dot) {
         Ok(()) | Err(Stop::Break | Stop::Continue) => Ok(run.out),
         Err(Stop::Failed(text)) => Err(text),
@@ -36,6 +36,7 @@ pub(super) fn render(template: &Template, subject: Subject<'_>) -> Result<String
 struct Renderer<'t> {
     template: &'t Template,
     subject: Subject<'t>,
+    lookups: Option<&'t dyn Lookups>,
     /// Name of the template that runs.
     executing: &'t str,
     vars: Vec<(&'t str, Value)>,
@@ -335,6 +336,7 @@ impl<'t> Renderer<'t> {
             Run::Line => Ok(Value::text(&String::from_utf8_lossy(self.subject.line))),
             Run::Timestamp => Ok(functions::time(self.subject.timestamp)),
             Run::Clock(function) => function(values, self.subject.now),
+            Run::Lookup(function) => function(self.lookups.ok_or("logs cannot be queried here")?, values),
             Run::Print => self.template.printers.print(name, values),
             Run::Pattern(function) => {
                 let Value::Text(pattern) = &values[0] else { return Err("no pattern".to_owned()) };

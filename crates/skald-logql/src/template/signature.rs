@@ -1,7 +1,7 @@
 //! The functions that templates may call.
 
 use super::value::Value;
-use super::{Dialect, agent, alert, functions, numbers, print, strings};
+use super::{Dialect, Lookups, agent, alert, functions, numbers, print, strings};
 use regex::bytes::Regex;
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -50,6 +50,7 @@ pub(super) enum Run {
     Shortcut {
         stops_at: bool,
     },
+    Lookup(fn(&dyn Lookups, &[Value]) -> Result<Value, String>),
     Print,
     Line,
     Timestamp,

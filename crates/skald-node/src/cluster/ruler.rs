@@ -1,6 +1,7 @@
 use super::querier::Answering;
 use super::{instance_address, instance_id};
 use crate::Failure;
+use skald_model::TenantId;
 use skald_ring::{Records, Ring};
 use skald_ruler::Share;
 use skald_runtime::Runtime;
@@ -30,9 +31,30 @@ struct SharedGroups {
 }
 
 impl Share for SharedGroups {
-    fn is_mine(&self, group: u128) -> bool {
-        let weight = |address: &String| xxh3_64(format!("{address}\0{group:x}").as_bytes());
+    fn is_mine(&self, tenant: &TenantId, shard_size: usize, group: u128) -> bool {
         // Before anything is known of the others, nobody waits for them.
-        self.ring.ruler_addresses().iter().max_by_key(|address| weight(address)).is_none_or(|chosen| *chosen == self.address)
+        owner(self.ring.ruler_addresses(), tenant, shard_size, group).is_none_or(|owner| owner == self.address)
+    }
+}
+
+/// Rendezvous hashing: first for the rulers of the tenant, then among those.
+fn owner(mut rulers: Vec<String>, tenant: &TenantId, shard_size: usize, group: u128) -> Option<String> {
+    if shard_size > 0 {
+        rulers.sort_by_cached_key(|address| xxh3_64(format!("{address}\0{tenant}").as_bytes()));
+        rulers.truncate(shard_size);
+    }
+    rulers.into_iter().max_by_key(|address| xxh3_64(format!("{address}\0{group:x}").as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_groups_of_a_tenant_are_spread_over_its_shard() {
+        let (rulers, tenant) = (["a", "b", "c", "d", "e"].map(str::to_owned), TenantId::parse("t").expect("valid"));
+        let owners = |size| (0..200).map(|group| owner(rulers.to_vec(), &tenant, size, group)).collect::<BTreeSet<_>>().len();
+        assert_eq!([0, 1, 2, 9].map(owners), [5, 1, 2, 5]);
     }
 }

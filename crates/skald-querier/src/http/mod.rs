@@ -8,7 +8,7 @@ mod limits;
 mod metadata;
 mod patterns;
 mod query;
-mod query_log;
+pub(crate) mod query_log;
 mod stats;
 mod tail;
 mod volume;

@@ -39,6 +39,7 @@ pub(crate) async fn observe(State(querier): State<Querier>, mut request: Request
 }
 
 /// Where in Grafana a query comes from.
+#[derive(Default)]
 struct Context {
     dashboard: String,
     panel: String,
@@ -88,6 +89,15 @@ impl Ending {
         let context = Context::of(request.headers());
         let record = Record::default();
         request.extensions_mut().insert(record.clone());
+        Ending::new(querier, endpoint, context, record)
+    }
+
+    /// Of a query of the ruler that begins.
+    pub(crate) fn of_rule(querier: &Querier, record: Record) -> Self {
+        Ending::new(querier, "ruler".to_owned(), Context::default(), record)
+    }
+
+    fn new(querier: &Querier, endpoint: String, context: Context, record: Record) -> Self {
         let (started, querier) = (querier.monotonic(), querier.clone());
         let (span, trace_id) = (Span::current(), trace_id());
         Ending { querier, started, endpoint, context, record, status: CLIENT_LEFT, error: String::new(), span, trace_id }

@@ -20,9 +20,15 @@ use std::sync::Arc;
 const BYTES_PER_STEP: usize = 32;
 
 impl Querier {
-    pub(crate) async fn metric(&self, caller: &Caller, plan: MetricPlan) -> Result<Answer, QueryError> {
+    /// `counted` has, by leaf, the states that are known already.
+    pub(crate) async fn metric(&self, caller: &Caller, plan: MetricPlan, counted: Vec<Option<LeafState>>) -> Result<Answer, QueryError> {
         let (mut states, mut warnings, mut stats) = (Vec::new(), Vec::new(), QueryStats::default());
+        let mut counted = counted.into_iter();
         for leaf in plan.leaves() {
+            if let Some(state) = counted.next().flatten() {
+                states.push(state);
+                continue;
+            }
             let (state, of_leaf, leaf_stats) = self.leaf(caller, leaf).await?;
             states.push(state);
             stats.add(&leaf_stats);

@@ -29,20 +29,9 @@ impl Querier {
         then: impl FnOnce(Answer) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
         let started = self.monotonic();
-        let limits = caller.limits();
+        let params = self.admit(caller, &mut request)?;
         let record = caller.work().record();
-        record.asked("log", &request.text, (request.start, request.end), request.step);
-        let expr = skald_logql::parse(&request.text)?;
-        if matches!(expr, Expr::Metric(_)) {
-            record.asked("metric", &request.text, (request.start, request.end), request.step);
-        }
-        checks::blocked(&expr, &request.text, caller)?;
-        checks::query(&expr, &request, limits)?;
-        request.start = checks::lookback(request.start, request.end, limits, self.now())?;
-        let params = PlanParams { rewrites: self.rewrites(), ..plan_params(&expr, &request, caller, self.now()) };
-        checks::selectors(&expr, limits)?;
         // While the query waits its text is enough.
-        drop(expr);
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
             let queue_time = self.monotonic() - started;
@@ -61,6 +50,23 @@ impl Querier {
         self.in_turn(caller, evaluate).await
     }
 
+    /// Checks a query against the limits of the caller, and says how to plan it.
+    pub(crate) fn admit(&self, caller: &Caller, request: &mut QueryRequest) -> Result<PlanParams, QueryError> {
+        let limits = caller.limits();
+        let record = caller.work().record();
+        record.asked("log", &request.text, (request.start, request.end), request.step);
+        let expr = skald_logql::parse(&request.text)?;
+        if matches!(expr, Expr::Metric(_)) {
+            record.asked("metric", &request.text, (request.start, request.end), request.step);
+        }
+        checks::blocked(&expr, &request.text, caller)?;
+        checks::query(&expr, request, limits)?;
+        request.start = checks::lookback(request.start, request.end, limits, self.now())?;
+        let params = PlanParams { rewrites: self.rewrites(), ..plan_params(&expr, request, caller, self.now()) };
+        checks::selectors(&expr, limits)?;
+        Ok(params)
+    }
+
     async fn answer(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Answer, QueryError> {
         let (work, text, params) = (caller.work().clone(), text.to_owned(), params.clone());
         let make = move || {
@@ -73,7 +79,7 @@ impl Querier {
         };
         match caller.work().on_pool(make).await? {
             Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
-            Plan::Metric(plan) => self.metric(caller, plan).await,
+            Plan::Metric(plan) => self.metric(caller, plan, Vec::new()).await,
         }
     }
 }

@@ -47,6 +47,15 @@ impl Caller {
         Ok(self)
     }
 
+    /// The caller with the timeout of rules, if the tenant has one.
+    pub(crate) fn with_timeout_of_rules(mut self) -> Self {
+        let timeout = self.limits.ruler_remote_evaluation_timeout;
+        if !timeout.is_zero() {
+            Arc::make_mut(&mut self.limits).query_timeout = timeout;
+        }
+        self
+    }
+
     /// The work for this request.
     pub(crate) fn work(&self) -> &Work {
         &self.work
@@ -106,7 +115,11 @@ impl QueryTags {
     /// The tags in a request's headers; none is empty.
     pub fn of(headers: &HeaderMap) -> Self {
         let text = headers.get(QUERY_TAGS).map(|value| String::from_utf8_lossy(value.as_bytes())).unwrap_or_default();
-        QueryTags(harmless(&text, TAGS_MAX))
+        QueryTags::new(&text)
+    }
+
+    pub(crate) fn new(text: &str) -> Self {
+        QueryTags(harmless(text, TAGS_MAX))
     }
 
     /// All of them, as text.

@@ -93,6 +93,12 @@ pub enum RulesCommand {
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
+    /// Run unit tests of rules, without a server: log lines in, alerts and samples expected.
+    Test {
+        /// Files with `rule_files` and `tests`; see docs/rules.md.
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
     /// List the groups of the server.
     List,
     /// Print a group.

@@ -60,8 +60,10 @@ pub fn run(cli: &Cli, ask: &Ask, console: &mut Console) -> u8 {
 }
 
 fn execute(cli: &Cli, ask: &Ask, console: &mut Console) -> Result<u8, CliError> {
-    if let Ask::Rules { command: args::RulesCommand::Check { files } } = ask {
-        return rules::check(files, console).map(|()| 0);
+    match ask {
+        Ask::Rules { command: args::RulesCommand::Check { files } } => return rules::check(files, console).map(|_| 0),
+        Ask::Rules { command: args::RulesCommand::Test { files } } => return rules::test(files, console).map(|()| 0),
+        _ => {}
     }
     if cli.output.stdin {
         return local::run(ask, cli, console).map(|()| 0);

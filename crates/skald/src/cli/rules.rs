@@ -1,4 +1,4 @@
-//! `rules`: checks files of rules, and brings them to the server.
+//! `rules`: checks and tests rule files, and brings them to the server.
 
 use super::args::RulesCommand;
 use super::client::{self, Client, ClientError};
@@ -6,45 +6,70 @@ use super::console::Console;
 use super::error::CliError;
 use http::Method;
 use skald_config::decode_text;
-use skald_ruler::{Group, RuleFile, WrongRule};
+use skald_ruler::{Finding, Group, RuleFile, TestFile, TestResult};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 const PATH: &str = "/loki/api/v1/rules";
 const YAML: &str = "application/yaml";
 
-/// Says what is wrong with files. No server is asked.
+/// Reads rule files, and prints their errors and warnings. No server is asked.
 ///
 /// # Errors
-/// When something is wrong, once all was said.
-pub fn check(files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
-    let mut wrong = 0;
+/// When a file is wrong, after all were checked.
+pub fn check(files: &[PathBuf], console: &mut Console) -> Result<Vec<RuleFile>, CliError> {
+    let mut valid = Vec::new();
     for path in files {
-        let problems = match read(path) {
-            Ok(file) => {
-                let rules: usize = file.groups.iter().map(|group| group.rules.len()).sum();
-                let problems = file.problems();
-                if problems.is_empty() {
-                    console.data(&format!("{}: {rules} rules in {} groups\n", path.display(), file.groups.len()))?;
-                }
-                problems
-            }
-            Err(problem) => vec![problem],
-        };
-        wrong += usize::from(!problems.is_empty());
-        problems.iter().for_each(|problem| console.notice(&format!("{}: {problem}", path.display())));
+        let Some(file) = load(path, console) else { continue };
+        let rules: usize = file.groups.iter().map(|group| group.rules.len()).sum();
+        console.data(&format!("{}: {rules} rules in {} groups\n", path.display(), file.groups.len()))?;
+        valid.push(file);
     }
-    match wrong {
-        0 => Ok(()),
+    match files.len() - valid.len() {
+        0 => Ok(valid),
         1 => Err(CliError::Rules("1 file is wrong".to_owned())),
-        _ => Err(CliError::Rules(format!("{wrong} files are wrong"))),
+        wrong => Err(CliError::Rules(format!("{wrong} files are wrong"))),
     }
 }
 
+/// Runs the unit tests of some files. No server is asked.
+///
+/// # Errors
+/// When a file is wrong, or a test has failed.
+pub fn test(files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
+    let (mut all, mut failed) = (0, 0);
+    for path in files {
+        let tests = read(path).and_then(|text| TestFile::parse(&text)).map_err(|why| CliError::Rules(why.in_file(path)))?;
+        let mut groups = Vec::new();
+        for rules in &tests.rule_files {
+            let file = load(&path.parent().unwrap_or(path).join(rules), console);
+            groups.extend(file.ok_or_else(|| CliError::Rules(format!("{}: one of its rule files is wrong", path.display())))?.groups);
+        }
+        for TestResult { name, failures } in tests.run(&groups) {
+            console.data(&format!("{} {}: {name}\n", if failures.is_empty() { "ok  " } else { "FAIL" }, path.display()))?;
+            failures.iter().flat_map(|failure| failure.lines()).try_for_each(|line| console.data(&format!("     {line}\n")))?;
+            all += 1;
+            failed += usize::from(!failures.is_empty());
+        }
+        console.flush()?;
+    }
+    if failed == 0 { Ok(()) } else { Err(CliError::Rules(format!("{failed} of {all} tests failed"))) }
+}
+
+/// A valid rule file. Errors and warnings are printed.
+fn load(path: &Path, console: &mut Console) -> Option<RuleFile> {
+    let (findings, file) = match read(path).map_err(|why| vec![why]).and_then(|text| skald_ruler::check(&text)) {
+        Ok(checked) => (checked.warnings(), Some(checked.file)),
+        Err(errors) => (errors, None),
+    };
+    findings.iter().for_each(|finding| console.notice(&finding.in_file(path)));
+    file
+}
+
 #[allow(clippy::disallowed_methods, reason = "files of whoever calls the program")]
-fn read(path: &Path) -> Result<RuleFile, WrongRule> {
-    let bytes = std::fs::read(path).map_err(|error| WrongRule(error.to_string()))?;
-    RuleFile::parse(&decode_text(&bytes).map_err(|error| WrongRule(error.to_string()))?)
+fn read(path: &Path) -> Result<String, Finding> {
+    let bytes = std::fs::read(path).map_err(|error| Finding { place: None, message: error.to_string() })?;
+    Ok(decode_text(&bytes).map_err(|error| Finding { place: error.place(), message: error.to_string() })?.into_owned())
 }
 
 /// Does what the command says.
@@ -53,7 +78,8 @@ fn read(path: &Path) -> Result<RuleFile, WrongRule> {
 /// See [`CliError`].
 pub fn run(client: &Client, command: &RulesCommand, console: &mut Console) -> Result<(), CliError> {
     match command {
-        RulesCommand::Check { files } => check(files, console),
+        RulesCommand::Check { files } => check(files, console).map(drop),
+        RulesCommand::Test { files } => test(files, console),
         RulesCommand::List => {
             let groups = listed(client)?;
             groups.iter().try_for_each(|(namespace, groups)| {
@@ -87,13 +113,15 @@ fn listed(client: &Client) -> Result<BTreeMap<String, Vec<Group>>, CliError> {
 
 /// Has the namespaces of some files be what the files say. Others stay.
 fn sync(client: &Client, files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
-    check(files, console)?;
     let mut wanted: BTreeMap<String, Vec<Group>> = BTreeMap::new();
-    for path in files {
-        let file = read(path).map_err(|why| CliError::Rules(format!("{}: {why}", path.display())))?;
+    for (path, file) in files.iter().zip(check(files, console)?) {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let namespace = if file.namespace.is_empty() { stem } else { file.namespace };
-        wanted.entry(namespace).or_default().extend(file.groups);
+        let groups = wanted.entry(namespace).or_default();
+        if let Some(twice) = file.groups.iter().find(|group| groups.iter().any(|known| known.name == group.name)) {
+            return Err(CliError::Rules(format!("{}: another file of its namespace has the group '{}' too", path.display(), twice.name)));
+        }
+        groups.extend(file.groups);
     }
     let there = listed(client)?;
     for (namespace, groups) in &wanted {

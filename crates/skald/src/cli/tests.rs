@@ -685,7 +685,7 @@ fn rules_are_checked_here_and_brought_to_the_server() {
     let bad = file(dir.path(), "bad.yaml", of("g", "{a=\"b\"}").as_bytes());
     let ran = alone(&["rules", "check", &good, &bad], b"");
     assert_eq!((ran.code, ran.out.as_str()), (1, format!("{good}: 1 rules in 1 groups\n").as_str()));
-    assert!(ran.err.contains("bad.yaml: could not parse expression for alert 'A' in group 'g': it gives lines"), "{}", ran.err);
+    assert!(ran.err.contains("bad.yaml:1:45: could not parse expression for alert 'A' in group 'g': it gives lines"), "{}", ran.err);
     let server = FakeServer::start(|seen, _| match seen.method.as_str() {
         "GET" => {
             Reply::new(200, "shop: [{name: old, rules: [{alert: B, expr: '1'}]}]\nother: [{name: o, rules: [{alert: C, expr: '1'}]}]\n")

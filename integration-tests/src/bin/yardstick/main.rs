@@ -4,6 +4,7 @@
 
 mod corpus;
 mod questions;
+mod rules;
 mod server;
 
 use clap::Parser;
@@ -45,6 +46,12 @@ struct Args {
     /// How often each question is asked.
     #[arg(long, default_value_t = 9)]
     runs: usize,
+    /// Instead of the questions, measure the evaluation of this many alerting rules.
+    #[arg(long, conflicts_with_all = ["victoria_logs", "cluster"])]
+    rules: Option<usize>,
+    /// Their interval in seconds, and how long they are measured.
+    #[arg(long, default_value_t = 60, requires = "rules")]
+    rule_interval: u64,
     /// First of the two ports of the loopback interface that are listened on.
     #[arg(long, default_value_t = 13_600)]
     port: u16,
@@ -65,6 +72,9 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
     let temporary = tempfile::tempdir()?;
     let folder = args.keep.as_deref().unwrap_or(temporary.path());
     let mut servers = vec![Server::skald(args, &folder.join("skald"))?];
+    if let Some(count) = args.rules {
+        return rules::measure(&servers[0], &corpus, count, args);
+    }
     if let Some(program) = &args.victoria_logs {
         servers.push(Server::victoria_logs(program, args.port + 1, &folder.join("victoria-logs"))?);
     }

@@ -100,7 +100,7 @@ impl Server {
         }
     }
 
-    fn cpu_seconds(&self) -> Result<f64, Box<dyn Error>> {
+    pub fn cpu_seconds(&self) -> Result<f64, Box<dyn Error>> {
         self.processes().iter().map(|(_, pid)| cpu_seconds(*pid)).sum()
     }
 

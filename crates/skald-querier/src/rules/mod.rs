@@ -1,0 +1,149 @@
+//! The querier as the ruler sees it: complete answers or errors, and one scan for the rules of a selector.
+
+mod shared_scan;
+
+use crate::http::query_log::Ending;
+use crate::sources::gather::gather;
+use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
+use async_trait::async_trait;
+use axum::http::StatusCode;
+use futures::StreamExt;
+use skald_logql::exec::LeafState;
+use skald_logql::plan::{MetricPlan, Plan, plan};
+use skald_model::{TenantId, TimeRange, Timestamp};
+use skald_rpc::{Sample, TaggedQuery, Unanswered, http_status};
+use skald_runtime::chain;
+use std::time::Duration;
+
+/// Most queries whose plans and states are held at a time.
+const BATCH_MAX: usize = 256;
+/// Queries of a batch that run at a time, so that a slow one does not hold up the rest.
+const AT_ONCE: usize = 4;
+/// Tags of work that is done for several rules.
+const TAGS: &str = "source=ruler";
+
+/// A query, and by leaf what shared scans have counted.
+struct Planned {
+    plan: MetricPlan,
+    counted: Vec<Option<LeafState>>,
+}
+
+#[async_trait]
+impl skald_rpc::Querier for Querier {
+    async fn evaluate(&self, tenant: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, Unanswered>> {
+        let mut results = Vec::with_capacity(queries.len());
+        for batch in queries.chunks(BATCH_MAX) {
+            let mut planned = Vec::with_capacity(batch.len());
+            for query in batch {
+                // A query that is refused here is refused again below, where that is logged.
+                planned.push(self.plan_rule(tenant, query, at).await.ok().flatten());
+            }
+            let _memory_of_states = self.share_scans(tenant, &mut planned).await;
+            let answers: Vec<_> = batch.iter().zip(planned).map(|(query, planned)| self.answer_rule(tenant, query, at, planned)).collect();
+            results.extend(futures::stream::iter(answers).buffered(AT_ONCE).collect::<Vec<_>>().await);
+        }
+        results
+    }
+
+    async fn lines(&self, tenant: &TenantId, query: &TaggedQuery, range: TimeRange, limit: usize) -> Result<Vec<String>, Unanswered> {
+        let caller = self.ruler(tenant, &query.tags);
+        let step = Some(Duration::from_secs(1));
+        let request = QueryRequest { start: range.start, step, limit: limit as u64, ..instant(query, range.end) };
+        match complete(self.logged(&caller, self.query(&caller, request)).await?)? {
+            AnswerData::Entries(entries) => {
+                let mut entries: Vec<_> = entries.streams().into_iter().flat_map(|stream| stream.entries).collect();
+                entries.sort_by_key(|entry| entry.timestamp);
+                Ok(entries.iter().map(|entry| String::from_utf8_lossy(&entry.line).into_owned()).collect())
+            }
+            AnswerData::Metric(_) => Err(Unanswered::invalid("not a log query")),
+        }
+    }
+
+    async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, Unanswered> {
+        let caller = self.ruler(tenant, TAGS);
+        let find = async {
+            let wanted = shared_scan::streams_of(&caller, selector).await?;
+            gather(self.ingester(), &self.reader(&caller), caller.tenants(), wanted, range).await
+        };
+        let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
+        if !sources.warnings.is_empty() {
+            return Err(incomplete(&sources.warnings));
+        }
+        Ok(sources.streams.iter().filter_map(|stream| stream.runs.iter().map(|run| run.max).max()).min())
+    }
+}
+
+impl Querier {
+    fn ruler(&self, tenant: &TenantId, tags: &str) -> Caller {
+        self.caller(vec![tenant.clone()], QueryTags::new(tags)).with_timeout_of_rules()
+    }
+
+    async fn plan_rule(&self, tenant: &TenantId, query: &TaggedQuery, at: Timestamp) -> Result<Option<Planned>, QueryError> {
+        let (caller, mut request) = (self.ruler(tenant, &query.tags), instant(query, at));
+        let params = self.admit(&caller, &mut request)?;
+        Ok(match caller.work().on_pool(move || Ok(plan(&skald_logql::parse(&request.text)?, &params)?)).await? {
+            Plan::Metric(plan) => Some(Planned { counted: plan.leaves().iter().map(|_| None).collect(), plan }),
+            Plan::Log(_) => None,
+        })
+    }
+
+    async fn answer_rule(
+        &self,
+        tenant: &TenantId,
+        query: &TaggedQuery,
+        at: Timestamp,
+        planned: Option<Planned>,
+    ) -> Result<Vec<Sample>, Unanswered> {
+        let caller = self.ruler(tenant, &query.tags);
+        let answer = async {
+            let Some(Planned { plan, counted }) = planned.filter(|planned| planned.counted.iter().any(Option::is_some)) else {
+                return self.query(&caller, instant(query, at)).await;
+            };
+            caller.work().record().asked("metric", &query.text, (at, at), None);
+            let mut answer = self.in_turn(&caller, self.metric(&caller, plan, counted)).await?;
+            answer.cut_series(caller.limits().max_query_series);
+            caller.work().record().answered(&answer.stats, answer.warnings.len());
+            Ok(answer)
+        };
+        let AnswerData::Metric(result) = complete(self.logged(&caller, answer).await?)? else {
+            return Err(Unanswered::invalid("not a metric query"));
+        };
+        let samples = result.into_samples();
+        let label_bytes: usize = samples.iter().flat_map(|(labels, _)| labels).map(|(name, value)| name.len() + value.len()).sum();
+        let (bytes, max) = (label_bytes + size_of::<f64>() * samples.len(), caller.limits().ruler_remote_evaluation_max_response_size.0);
+        if max > 0 && bytes as u64 > max {
+            return Err(Unanswered::invalid(format!("the answer has {bytes} bytes, ruler_remote_evaluation_max_response_size is {max}")));
+        }
+        Ok(samples.into_iter().map(|(labels, value)| Sample { labels: labels.into_iter().collect(), value }).collect())
+    }
+
+    /// Does `work`, and writes its line of the query log.
+    async fn logged<T>(&self, caller: &Caller, work: impl Future<Output = Result<T, QueryError>>) -> Result<T, Unanswered> {
+        let mut ending = Ending::of_rule(self, caller.work().record().clone());
+        let result = work.await.map_err(unanswered);
+        match &result {
+            Ok(_) => ending.ended(StatusCode::OK, String::new()),
+            Err(error) => ending.ended(http_status(error.kind), error.message.clone()),
+        }
+        result
+    }
+}
+
+fn instant(query: &TaggedQuery, at: Timestamp) -> QueryRequest {
+    QueryRequest { text: query.text.clone(), start: at, end: at, step: None, interval: Duration::ZERO, limit: 0, forward: false }
+}
+
+fn complete(answer: Answer) -> Result<AnswerData, Unanswered> {
+    if answer.warnings.is_empty() && answer.stats.is_complete() { Ok(answer.data) } else { Err(incomplete(&answer.warnings)) }
+}
+
+fn incomplete(warnings: &[String]) -> Unanswered {
+    Unanswered::unavailable(format!("the answer is not whole: {}", warnings.join("; ")))
+}
+
+fn unanswered(error: QueryError) -> Unanswered {
+    Unanswered { kind: error.kind(), message: chain(&error) }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,122 @@
+//! Leaves with the same selector and window are counted in one pass: entries are found, fetched and decoded once.
+
+use super::{Planned, TAGS};
+use crate::evaluate::state::State;
+use crate::evaluate::{Laziness, Reading};
+use crate::sources::StreamSources;
+use crate::sources::unit::units;
+use crate::{Caller, Querier, QueryError};
+use skald_logql::exec::{Batch, Columns, EvalError, LeafState, Needs, Probe, RangeLeaf, Selection, Stats};
+use skald_logql::plan::{LogPlan, Params, Plan, plan};
+use skald_model::{TenantId, Timestamp};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Longer windows span whole objects, and gain more from the result cache, which a shared scan does not use.
+const WINDOW_MAX: Duration = Duration::from_secs(3600);
+
+impl Querier {
+    /// Counts the leaves that can share a scan. The returned callers account for the memory of their states.
+    ///
+    /// What a scan cannot count completely is left to each query, so that one rule's failure is not another's.
+    pub(super) async fn share_scans(&self, tenant: &TenantId, planned: &mut [Option<Planned>]) -> Vec<Caller> {
+        let mut scans: BTreeMap<_, (Vec<_>, Vec<_>)> = BTreeMap::new();
+        for Planned { plan, counted } in planned.iter_mut().flatten() {
+            for (leaf, slot) in plan.leaves().iter().zip(counted) {
+                let mut matchers: Vec<String> = leaf.selector().matchers().iter().map(ToString::to_string).collect();
+                matchers.sort();
+                let (leaves, slots) = scans.entry((matchers, leaf.fetch().start, leaf.fetch().end)).or_default();
+                leaves.push(leaf.clone());
+                slots.push(slot);
+            }
+        }
+        scans.retain(|(_, start, end), (leaves, _)| leaves.len() > 1 && *end <= start.plus(WINDOW_MAX));
+        let mut callers = Vec::new();
+        for (leaves, slots) in scans.into_values() {
+            let caller = self.ruler(tenant, &format!("{TAGS},shared_by={}", leaves.len()));
+            if let Ok(Some(Members(states))) = self.logged(&caller, self.in_turn(&caller, self.scan(&caller, leaves))).await {
+                slots.into_iter().zip(states).for_each(|(slot, state)| *slot = state);
+                callers.push(caller);
+            }
+        }
+        callers
+    }
+
+    /// `None` if entries may be missing.
+    async fn scan(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Members>, QueryError> {
+        let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
+        work.record().asked("metric", &selector, (range.start, range.end), None);
+        let mut sources = self.sources(caller, streams_of(caller, &selector).await?, range).await?;
+        let (units, sources) = work.steps(StreamSources::steps(&sources.streams), move || Ok((units(&mut sources), sources))).await?;
+        let (reading, empty) = (reading(&leaves), Members::of(&leaves));
+        let (states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
+        let (warnings, stats) = outcome.joined(sources);
+        work.record().answered(&stats, warnings.len());
+        if !warnings.is_empty() || !stats.is_complete() {
+            return Ok(None);
+        }
+        work.on_pool(move || Ok(Some(states.into_iter().reduce(Members::merged).unwrap_or(empty)))).await
+    }
+}
+
+/// Wants all streams of a selector.
+pub(super) async fn streams_of(caller: &Caller, selector: &str) -> Result<Arc<LogPlan>, QueryError> {
+    let selector = selector.to_owned();
+    let compile = move || match plan(&skald_logql::parse(&selector)?, &Params::over(Timestamp(0), Timestamp(0)))? {
+        Plan::Log(plan) => Ok(Arc::new(plan)),
+        Plan::Metric(_) => Err(QueryError::Unsupported("not a selector")),
+    };
+    caller.work().on_pool(compile).await
+}
+
+/// Reads what any of the leaves needs.
+fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
+    let mut needs = leaves[0].needs().clone();
+    for Needs { lines, columns } in leaves.iter().map(|leaf| leaf.needs()) {
+        needs.lines = needs.lines.max(*lines);
+        match (&mut needs.columns, columns) {
+            (Columns::Names(all), Columns::Names(names)) => all.extend(names.iter().cloned()),
+            (all, _) => *all = Columns::All,
+        }
+    }
+    let probes: Vec<Probe> = leaves.iter().map(|leaf| leaf.pipeline().block_probe().clone()).collect();
+    let probe = probes.iter().find(|probe| probe.is_anything()).cloned().unwrap_or(Probe::Any(probes));
+    Reading { needs, probe, laziness: Laziness::Whole }
+}
+
+/// The state of each leaf; `None` once it has failed.
+struct Members(Vec<Option<LeafState>>);
+
+impl Members {
+    fn of(leaves: &[Arc<RangeLeaf>]) -> Self {
+        Members(leaves.iter().map(|leaf| Some(LeafState::new(leaf.clone()))).collect())
+    }
+
+    fn merged(self, other: Members) -> Members {
+        let pairs = self.0.into_iter().zip(other.0).map(|(one, two)| one.zip(two));
+        Members(pairs.map(|pair| pair.and_then(|(mut one, two)| one.merge(two).ok().map(|()| one))).collect())
+    }
+}
+
+impl State for Members {
+    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
+        let mut most = Stats::default();
+        for member in &mut self.0 {
+            let Some(state) = member.as_mut().filter(|state| state.leaf().pipeline().stream_can_match(batch.labels)) else { continue };
+            match state.add_batch(batch, selection) {
+                Ok(stats) => most = std::cmp::max_by_key(most, stats, |stats| (stats.line_bytes, stats.rows)),
+                Err(_) => *member = None,
+            }
+        }
+        Ok(most)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.iter().flatten().map(LeafState::heap_bytes).sum()
+    }
+
+    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
+        false
+    }
+}

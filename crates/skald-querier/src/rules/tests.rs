@@ -1,0 +1,89 @@
+use crate::testing::{World, tenant};
+use futures::executor::block_on;
+use skald_config::{Config, Limits};
+use skald_model::{ErrorKind, Rows, RowsBuilder, TimeRange, Timestamp};
+use skald_rpc::{Querier, Sample, TaggedQuery, Unanswered};
+use skald_testkit::labels;
+use std::ops::Range;
+
+fn rows(seconds: Range<i64>) -> Rows {
+    let mut rows = RowsBuilder::with_capacity(0, 0);
+    for second in seconds {
+        let level = if second % 7 == 0 { "error" } else { "info" };
+        rows.push(Timestamp::from_secs(second), format!("level={level} id={second}").as_bytes());
+        rows.set_metadata("zone", [b"a", b"b"][second as usize % 2], false);
+    }
+    rows.finish()
+}
+
+/// Two pods have stored entries until second 499. One goes on in memory, and repeats some.
+fn world() -> World {
+    let mut world = World::new(Config::default(), Limits { max_query_series: 20, ..Limits::default() });
+    let pod = |name| labels(&[("app", "a"), ("pod", name)]);
+    world.store(&tenant("t"), &[(pod("1"), rows(1..500)), (pod("2"), rows(1..500))], 2048);
+    world.remember(&tenant("t"), &pod("1"), rows(490..700));
+    world
+}
+
+fn query(text: &str) -> TaggedQuery {
+    TaggedQuery { text: text.replace("APP", "{app=\"a\"}"), tags: String::new() }
+}
+
+fn evaluate(world: &World, texts: &[&str]) -> Vec<Result<Vec<Sample>, Unanswered>> {
+    let queries: Vec<TaggedQuery> = texts.iter().copied().map(query).collect();
+    block_on(world.querier.evaluate(&tenant("t"), &queries, Timestamp::from_secs(600)))
+}
+
+#[test]
+fn a_rule_has_the_same_result_whatever_it_shares_a_scan_with() {
+    let world = world();
+    let all = [
+        r#"sum(count_over_time(APP[5m]))"#,
+        r#"sum by (zone) (bytes_over_time(APP[5m]))"#,
+        r#"sum by (pod) (rate(APP |= "error" [5m])) / sum by (pod) (rate(APP[2h]))"#,
+        r#"count_over_time(APP |= "id=333" [5m])"#,
+        r#"sum(count_over_time(APP | pod="2" | zone="b" [5m]))"#,
+        r#"max_over_time(APP | logfmt | unwrap id [5m]) by (level)"#,
+        r#"absent_over_time(APP |= "nowhere" [5m])"#,
+        r#"sum(count_over_time(APP[5m] offset 4m))"#,
+        r#"count_over_time(APP | logfmt [5m])"#,
+        r#"count_over_time(APP | json [5m])"#,
+        r#"rate(APP"#,
+    ];
+    let alone: Vec<_> = all.iter().flat_map(|text| evaluate(&world, &[text])).collect();
+    assert!(alone[..8].iter().all(|result| result.as_ref().is_ok_and(|samples| !samples.is_empty())), "{alone:?}");
+    assert!(alone[8..].iter().all(Result::is_err), "{alone:?}");
+    assert_eq!(evaluate(&world, &all), alone);
+    for (one, two) in (0..all.len()).flat_map(|one| (0..one).map(move |two| (one, two))) {
+        assert_eq!(evaluate(&world, &[all[one], all[two]]), [alone[one].clone(), alone[two].clone()]);
+    }
+}
+
+#[test]
+fn fifty_rules_of_a_selector_read_as_much_as_one() {
+    let world = world();
+    let texts: Vec<String> = (0..50).map(|number| format!("sum(rate(APP != \"id={number}\" [5m]))")).collect();
+    let reads = |count: usize| {
+        assert!(evaluate(&world, &texts[..count].iter().map(String::as_str).collect::<Vec<_>>()).iter().all(Result::is_ok));
+        world.store.take_reads().len()
+    };
+    let (_with_footers, one, fifty) = (reads(1), reads(1), reads(50));
+    assert!(one > 0 && fifty == one, "{one} and {fifty} reads");
+}
+
+#[test]
+fn an_incomplete_answer_is_an_error() {
+    let world = world();
+    world.damage_objects();
+    let results = evaluate(&world, &[r#"rate(APP |= "error" [5m])"#, r#"rate(APP |= "info" [5m])"#]);
+    assert!(results.iter().all(|result| result.as_ref().is_err_and(|error| error.kind == ErrorKind::Unavailable)), "{results:?}");
+}
+
+#[test]
+fn the_watermark_is_at_the_slowest_stream_and_lines_are_the_newest() {
+    let (world, secs) = (world(), Timestamp::from_secs);
+    let watermark = |from| block_on(world.querier.watermark(&tenant("t"), "{app=\"a\"}", TimeRange::new(secs(from), secs(900))));
+    assert_eq!([400, 600, 800].map(watermark), [Ok(Some(secs(499))), Ok(Some(secs(699))), Ok(None)]);
+    let lines = block_on(world.querier.lines(&tenant("t"), &query("APP |= `error`"), TimeRange::new(secs(0), secs(600)), 2));
+    assert_eq!(lines.expect("complete"), ["level=error id=588", "level=error id=595"]);
+}

@@ -1,0 +1,148 @@
+//! One evaluation of a group: queries, templates, and what the results do to the state of each rule.
+
+use crate::alert::{Alerts, Found, Patience, Texts};
+use crate::batch::Results;
+use crate::lookups::{Renderer, failed};
+use crate::{Group, Rule, expr, lint};
+use skald_config::RulerConfig;
+use skald_logql::ast::MetricExpr;
+use skald_logql::template::{Dialect, Template};
+use skald_model::{TenantId, Timestamp};
+use skald_rpc::{Querier, Sample, TaggedQuery, Unanswered};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// Prometheus' marker for a series that has ended: a NaN that no computation gives.
+pub(crate) const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
+
+/// Whose rules are evaluated, and over what.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub(crate) querier: &'a dyn Querier,
+    pub(crate) tenant: &'a TenantId,
+    pub(crate) config: &'a RulerConfig,
+}
+
+/// A valid group, ready to be evaluated.
+pub(crate) struct Compiled {
+    pub(crate) group: Group,
+    pub(crate) interval: Duration,
+    pub(crate) query_offset: Duration,
+    /// By rule.
+    pub(crate) warnings: Vec<Vec<String>>,
+    pub(crate) queries: Vec<TaggedQuery>,
+    outage_tolerance: Duration,
+    rules: Vec<CompiledRule>,
+}
+
+struct CompiledRule {
+    expr: Option<MetricExpr>,
+    labels: Vec<(String, Template)>,
+    annotations: Vec<(String, Template)>,
+}
+
+/// What the evaluations of a rule have left.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RuleState {
+    pub(crate) alerts: Alerts,
+    /// Why the last evaluation failed.
+    pub(crate) error: Option<String>,
+    /// Time of the last evaluation, and how long its group took.
+    pub(crate) evaluated: Option<(Timestamp, Duration)>,
+    /// Time of the last evaluation that had a complete answer.
+    pub(crate) answered_at: Option<Timestamp>,
+    /// The series that it recorded last.
+    recorded: BTreeSet<Texts>,
+}
+
+impl Compiled {
+    pub(crate) fn new(group: Group, config: &RulerConfig) -> Self {
+        let or = |own: Duration, default| if own.is_zero() { default } else { own };
+        Compiled {
+            interval: or(group.interval, config.evaluation_interval),
+            query_offset: or(group.query_offset, config.query_offset),
+            warnings: group.rules.iter().map(lint::warnings).collect(),
+            outage_tolerance: config.for_outage_tolerance,
+            queries: group.rules.iter().map(Rule::query).collect(),
+            rules: group.rules.iter().map(|rule| CompiledRule::new(&group, rule)).collect(),
+            group,
+        }
+    }
+
+    /// Its selectors, and how often each is used.
+    pub(crate) fn selectors(&self) -> BTreeMap<String, usize> {
+        let mut uses = BTreeMap::new();
+        for range in self.rules.iter().flat_map(|rule| &rule.expr).flat_map(expr::ranges) {
+            *uses.entry(expr::selector(&range.log)).or_default() += 1;
+        }
+        uses
+    }
+
+    /// By rule, the alerts or series for the answers that its queries had at a time.
+    pub(crate) async fn find(&self, context: Context<'_>, answers: Results, at: Timestamp) -> Vec<Result<Vec<Found>, Unanswered>> {
+        let mut results = Vec::with_capacity(self.rules.len());
+        for (number, answer) in answers.into_iter().enumerate() {
+            results.push(async { self.render(context, number, answer?, at).await }.await);
+        }
+        results
+    }
+
+    async fn render(&self, context: Context<'_>, number: usize, samples: Vec<Sample>, at: Timestamp) -> Result<Vec<Found>, Unanswered> {
+        let (rule, compiled) = (&self.group.rules[number], &self.rules[number]);
+        let mut renderer = Renderer::new(context, compiled.expr.as_ref(), &self.queries[number].tags, at);
+        let mut all = Vec::with_capacity(samples.len());
+        // Labels are the identity of an alert, so their queries come first and must succeed.
+        for sample in &samples {
+            let mut labels = sample.labels.clone();
+            labels.remove("__name__");
+            for (name, template) in &compiled.labels {
+                labels.insert(name.clone(), renderer.render(template, sample).await?);
+            }
+            labels.insert(if rule.is_alert() { "alertname" } else { "__name__" }.to_owned(), rule.name().to_owned());
+            labels.retain(|_, value| !value.is_empty());
+            all.push(Found { labels, annotations: Texts::new(), value: sample.value });
+        }
+        for (sample, found) in samples.iter().zip(&mut all) {
+            for (name, template) in &compiled.annotations {
+                found.annotations.insert(name.clone(), renderer.render(template, sample).await.unwrap_or_else(failed));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Updates the state of a rule with what it found. Returns the samples to record, with stale markers for series that have ended.
+    pub(crate) fn apply(&self, rule: &Rule, state: &mut RuleState, found: Vec<Found>, at: Timestamp) -> Result<Vec<Sample>, String> {
+        let (counted, kind) = if rule.is_alert() { ("alerts", "alert") } else { ("series", "rule") };
+        if state.answered_at.replace(at).is_some_and(|before| before.plus(self.interval).plus(self.outage_tolerance) < at) {
+            state.alerts.forget_pending();
+        }
+        if self.group.limit > 0 && found.len() > self.group.limit {
+            state.alerts.clear(at);
+            return Err(format!("exceeded limit of {} with {} {counted}", self.group.limit, found.len()));
+        }
+        let series: BTreeSet<Texts> = found.iter().map(|found| found.labels.clone()).collect();
+        if series.len() < found.len() {
+            return Err(format!("vector contains metrics with the same labelset after applying {kind} labels"));
+        }
+        if rule.is_alert() {
+            state.alerts.update(found, Patience { lasts: rule.lasts, keep_firing_for: rule.keep_firing_for }, at);
+            return Ok(Vec::new());
+        }
+        let before = std::mem::replace(&mut state.recorded, series);
+        let ended = before.difference(&state.recorded).map(|labels| Sample { labels: labels.clone(), value: STALE });
+        Ok(found.into_iter().map(|Found { labels, value, .. }| Sample { labels, value }).chain(ended).collect())
+    }
+}
+
+impl CompiledRule {
+    fn new(group: &Group, rule: &Rule) -> Self {
+        let compile = |(name, text): (&String, &String)| Some((name.clone(), Template::compile("alert", text, Dialect::Alert).ok()?));
+        let mut labels = group.labels.clone();
+        labels.extend(rule.labels.clone());
+        CompiledRule {
+            expr: expr::parse(&rule.expr),
+            labels: labels.iter().filter_map(compile).collect(),
+            annotations: rule.annotations.iter().filter_map(compile).collect(),
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Queries that templates make. Rendering cannot wait, so it stops at the first answer it lacks and is repeated once that was fetched.
+
+use crate::alert::Texts;
+use crate::evaluate::Context;
+use crate::expr::lines_behind;
+use skald_logql::ast::MetricExpr;
+use skald_logql::template::{LabelMap, Lookups, Subject, Template};
+use skald_model::{TimeRange, Timestamp};
+use skald_rpc::{Sample, TaggedQuery, Unanswered};
+use std::cell::Cell;
+use std::collections::HashMap;
+
+/// Most queries that the templates of a rule make in one evaluation.
+const LOOKUPS_MAX: usize = 50;
+/// Most lines that `logLines` gives, and the characters of each.
+const LINES_MAX: usize = 10;
+const LINE_CHARS_MAX: usize = 500;
+
+/// Renders the templates of one rule in one evaluation.
+pub(crate) struct Renderer<'a> {
+    context: Context<'a>,
+    expr: Option<&'a MetricExpr>,
+    tags: &'a str,
+    at: Timestamp,
+    samples: HashMap<String, Result<Vec<Sample>, Unanswered>>,
+    lines: HashMap<String, Result<Vec<String>, Unanswered>>,
+}
+
+/// Why a rendering stopped.
+enum Stop {
+    NeedsSamples(String),
+    NeedsLines(String, TimeRange),
+    Failed(Unanswered),
+}
+
+struct Attempt<'a> {
+    renderer: &'a Renderer<'a>,
+    series: &'a Texts,
+    stop: Cell<Option<Stop>>,
+}
+
+/// What stands in place of a template that failed.
+pub(crate) fn failed(why: impl std::fmt::Display) -> String {
+    format!("<error expanding template: {why}>")
+}
+
+impl<'a> Renderer<'a> {
+    pub(crate) fn new(context: Context<'a>, expr: Option<&'a MetricExpr>, tags: &'a str, at: Timestamp) -> Self {
+        Renderer { context, expr, tags, at, samples: HashMap::new(), lines: HashMap::new() }
+    }
+
+    /// Fails only if a query does; other errors are in the text.
+    pub(crate) async fn render(&mut self, template: &Template, sample: &Sample) -> Result<String, Unanswered> {
+        let (Context { querier, tenant, .. }, tags) = (self.context, self.tags);
+        let tagged = |text: &str| TaggedQuery { text: text.to_owned(), tags: tags.to_owned() };
+        loop {
+            match self.attempt(template, sample) {
+                Ok(text) => return Ok(text),
+                Err(Stop::Failed(why)) => return Err(why),
+                Err(_) if self.samples.len() + self.lines.len() >= LOOKUPS_MAX => {
+                    return Err(Unanswered::invalid(format!("the templates of a rule may make {LOOKUPS_MAX} queries per evaluation")));
+                }
+                Err(Stop::NeedsSamples(query)) => {
+                    let answer = querier.evaluate(tenant, &[tagged(&query)], self.at).await.remove(0);
+                    self.samples.insert(query, answer);
+                }
+                Err(Stop::NeedsLines(query, range)) => {
+                    let answer = querier.lines(tenant, &tagged(&query), range, LINES_MAX).await;
+                    self.lines.insert(query, answer.map(|lines| lines.into_iter().map(shortened).collect()));
+                }
+            }
+        }
+    }
+
+    fn attempt(&self, template: &Template, sample: &Sample) -> Result<String, Stop> {
+        let config = self.context.config;
+        let labels = &LabelMap::of_alert(&pairs(&sample.labels), sample.value, &pairs(&config.external_labels), &config.external_url);
+        let attempt = Attempt { renderer: self, series: &sample.labels, stop: Cell::new(None) };
+        let rendered = template.render_with(Subject { line: b"", timestamp: self.at.0, now: self.at.0, labels }, &attempt);
+        attempt.stop.take().map_or_else(|| Ok(rendered.unwrap_or_else(failed)), Err)
+    }
+}
+
+impl Attempt<'_> {
+    fn known<'a, T>(&self, answer: Option<&'a Result<T, Unanswered>>, missing: Stop) -> Result<&'a T, String> {
+        self.stop.set(Some(match answer {
+            Some(Ok(answer)) => return Ok(answer),
+            Some(Err(why)) => Stop::Failed(why.clone()),
+            None => missing,
+        }));
+        Err("no answer".to_owned())
+    }
+}
+
+impl Lookups for Attempt<'_> {
+    fn query(&self, query: &str) -> Result<Vec<(Texts, f64)>, String> {
+        let samples = self.known(self.renderer.samples.get(query), Stop::NeedsSamples(query.to_owned()))?;
+        Ok(samples.iter().map(|sample| (sample.labels.clone(), sample.value)).collect())
+    }
+
+    fn log_lines(&self, count: usize) -> Result<Vec<String>, String> {
+        let Renderer { expr, at, lines, .. } = self.renderer;
+        let Some((query, range)) = expr.and_then(|expr| lines_behind(expr, self.series, *at)) else { return Ok(Vec::new()) };
+        let lines = self.known(lines.get(&query), Stop::NeedsLines(query, range))?;
+        Ok(lines[lines.len().saturating_sub(count)..].to_vec())
+    }
+}
+
+fn shortened(line: String) -> String {
+    match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line,
+    }
+}
+
+fn pairs(texts: &Texts) -> Vec<(&str, &str)> {
+    texts.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
+}

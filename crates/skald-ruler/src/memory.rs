@@ -1,0 +1,67 @@
+//! The server's LogQL engine over a few streams in memory, for unit tests of rules and for warnings.
+
+use async_trait::async_trait;
+use skald_logql::exec::{Batch, LeafState, Selection, Selector};
+use skald_logql::plan::{Params, Plan, plan};
+use skald_model::{Labels, Rows, TenantId, TimeRange, Timestamp};
+use skald_rpc::{Querier, Sample, TaggedQuery, Unanswered};
+
+/// Streams, each with its rows sorted by time.
+#[derive(Default)]
+pub(crate) struct InMemory(pub(crate) Vec<(Labels, Rows)>);
+
+impl InMemory {
+    fn batches<'a>(&'a self, selector: &'a Selector, range: TimeRange) -> impl Iterator<Item = Batch<'a>> {
+        let batches = self.0.iter().filter(|(labels, _)| selector.matches(labels)).map(move |(labels, rows)| {
+            let before = |time: Timestamp| rows.timestamps().partition_point(|at| *at < time.0);
+            Batch::new(labels, rows).slice(before(range.start)..before(range.end))
+        });
+        batches.filter(|batch| !batch.is_empty())
+    }
+
+    pub(crate) fn samples(&self, query: &str, at: Timestamp) -> Result<Vec<Sample>, Unanswered> {
+        let Plan::Metric(plan) = planned(query, &Params::over(at, at))? else { return Err(Unanswered::invalid("not a metric query")) };
+        let mut states = Vec::new();
+        for leaf in plan.leaves() {
+            let mut state = LeafState::new(leaf.clone());
+            for batch in self.batches(leaf.selector(), leaf.fetch()) {
+                state.add_batch(&batch, &Selection::All).map_err(Unanswered::invalid)?;
+            }
+            states.push(state);
+        }
+        let samples = plan.finish(states).map_err(Unanswered::invalid)?.into_samples();
+        Ok(samples.into_iter().map(|(labels, value)| Sample { labels: labels.into_iter().collect(), value }).collect())
+    }
+
+    pub(crate) fn newest(&self, query: &str, range: TimeRange, limit: usize) -> Result<Vec<String>, Unanswered> {
+        let params = Params { limit, ..Params::over(range.start, range.end) };
+        let Plan::Log(plan) = planned(query, &params)? else { return Err(Unanswered::invalid("not a log query")) };
+        let mut collector = plan.collector();
+        for (source, batch) in (0..).zip(self.batches(plan.selector(), range)) {
+            collector.add_batch(&batch, &Selection::All, (source, 0));
+        }
+        let mut entries: Vec<_> = collector.finish().streams().into_iter().flat_map(|stream| stream.entries).collect();
+        entries.sort_by_key(|entry| entry.timestamp);
+        Ok(entries.iter().map(|entry| String::from_utf8_lossy(&entry.line).into_owned()).collect())
+    }
+}
+
+fn planned(query: &str, params: &Params) -> Result<Plan, Unanswered> {
+    plan(&skald_logql::parse(query).map_err(Unanswered::invalid)?, params).map_err(Unanswered::invalid)
+}
+
+#[async_trait]
+impl Querier for InMemory {
+    async fn evaluate(&self, _: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, Unanswered>> {
+        queries.iter().map(|query| self.samples(&query.text, at)).collect()
+    }
+
+    async fn lines(&self, _: &TenantId, query: &TaggedQuery, range: TimeRange, limit: usize) -> Result<Vec<String>, Unanswered> {
+        self.newest(&query.text, range, limit)
+    }
+
+    async fn watermark(&self, _: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, Unanswered> {
+        let selector = Selector::parse(selector).map_err(Unanswered::invalid)?;
+        Ok(self.batches(&selector, range).filter_map(|batch| batch.timestamps.last().copied()).min().map(Timestamp))
+    }
+}

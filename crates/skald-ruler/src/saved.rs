@@ -1,0 +1,105 @@
+//! The state of groups in the object store, from which a restarted or another ruler goes on. See `docs/formats/rules.md`.
+
+use crate::Rule;
+use crate::alert::{Alert, Alerts, Texts};
+use crate::evaluate::RuleState;
+use crate::registry::Key;
+use serde::{Deserialize, Serialize};
+use skald_model::Timestamp;
+use skald_store::{ObjectStore, StoreError};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tracing::warn;
+use xxhash_rust::xxh3::xxh3_128;
+
+/// The state of groups, in a folder for each tenant.
+pub const FOLDER: &str = "~alerts/";
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SavedRule {
+    rule: String,
+    expr: String,
+    #[serde(default)]
+    labels: Texts,
+    #[serde(default)]
+    answered_at: Option<i64>,
+    alerts: Vec<Alert>,
+}
+
+impl SavedRule {
+    pub(crate) fn of(rule: &Rule, state: &RuleState) -> Self {
+        let (answered_at, alerts) = (state.answered_at.map(|at| at.0), state.alerts.iter().cloned().collect());
+        SavedRule { rule: rule.name().to_owned(), expr: rule.expr.clone(), labels: rule.labels.clone(), answered_at, alerts }
+    }
+
+    fn restored(self) -> (Rule, RuleState) {
+        let mut state = RuleState::default();
+        (state.alerts, state.answered_at) = (Alerts::of(self.alerts), self.answered_at.map(Timestamp));
+        (Rule { alert: self.rule, expr: self.expr, labels: self.labels, ..Rule::default() }, state)
+    }
+}
+
+/// For each of `rules`, the state of the earlier rule with its name and expression. Labels, then order, decide between several of those.
+pub(crate) fn carry_over(rules: &[Rule], mut earlier: Vec<(Rule, RuleState)>) -> Vec<RuleState> {
+    let mut take = |rule: &Rule, any_labels: bool| {
+        let is_same = |old: &Rule| old.name() == rule.name() && old.expr == rule.expr && (any_labels || old.labels == rule.labels);
+        earlier.iter().position(|(old, _)| is_same(old)).map(|at| earlier.remove(at).1)
+    };
+    let exact: Vec<_> = rules.iter().map(|rule| take(rule, false)).collect();
+    rules.iter().zip(exact).map(|(rule, state)| state.or_else(|| take(rule, true)).unwrap_or_default()).collect()
+}
+
+pub(crate) fn hash((tenant, namespace, group): &Key) -> u128 {
+    xxh3_128(format!("{tenant}\0{namespace}\0{group}").as_bytes())
+}
+
+fn name(key: &Key) -> String {
+    format!("{FOLDER}{}/{:032x}", key.0, hash(key))
+}
+
+pub(crate) struct SavedStates {
+    store: Arc<dyn ObjectStore>,
+    listings_begun: AtomicU64,
+    /// Number of the last listing, and the sizes of its objects.
+    listed: tokio::sync::Mutex<(u64, HashMap<String, u64>)>,
+}
+
+impl SavedStates {
+    pub(crate) fn new(store: Arc<dyn ObjectStore>) -> Self {
+        SavedStates { store, listings_begun: AtomicU64::new(0), listed: Default::default() }
+    }
+
+    pub(crate) async fn save(&self, key: &Key, rules: &[SavedRule]) -> Result<(), StoreError> {
+        self.store.put(&name(key), serde_json::to_vec(rules).expect("alerts are plain data").into()).await
+    }
+
+    pub(crate) async fn remove(&self, key: &Key) -> Result<(), StoreError> {
+        self.store.delete(&name(key)).await
+    }
+
+    pub(crate) async fn load(&self, key: &Key) -> Result<Vec<(Rule, RuleState)>, StoreError> {
+        let name = name(key);
+        // The previous owner may replace the object between the listing and the read.
+        for is_last in [false, true] {
+            let Some(size) = self.size(&name).await? else { break };
+            match serde_json::from_slice::<Vec<SavedRule>>(&self.store.get_range(&name, 0..size).await?) {
+                Ok(rules) => return Ok(rules.into_iter().map(SavedRule::restored).collect()),
+                Err(error) if is_last => warn!(%error, name, "the saved state of a rule group is damaged, its alerts start over"),
+                Err(_) => {}
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// From a listing that began after this call. Groups that start together share one.
+    async fn size(&self, name: &str) -> Result<Option<u64>, StoreError> {
+        let begun_before = self.listings_begun.load(Ordering::SeqCst);
+        let mut listed = self.listed.lock().await;
+        if listed.0 <= begun_before {
+            let number = self.listings_begun.fetch_add(1, Ordering::SeqCst) + 1;
+            *listed = (number, self.store.list(FOLDER).await?.into_iter().map(|meta| (meta.name, meta.size)).collect());
+        }
+        Ok(listed.1.get(name).copied())
+    }
+}

@@ -1,0 +1,242 @@
+//! Alerts on their way to Alertmanager.
+//!
+//! Each URL is a group of Alertmanagers: one, or all that DNS names. Each tenant has a queue for each group, so one that is down holds up no other.
+
+use super::relabel::Outgoing;
+use super::{Failure, Message, PAUSE_MAX, PAUSE_MIN, Sending, Target, dns};
+use bytes::Bytes;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use skald_config::AlertmanagerConfig;
+use skald_model::TenantId;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+use tracing::{info, warn};
+
+/// Most alerts of one request.
+const BATCH_MAX: usize = 256;
+
+pub(crate) struct Notifier {
+    sending: Sending,
+    default: Arc<Settings>,
+    tenants: Mutex<HashMap<TenantId, Tenant>>,
+}
+
+struct Settings {
+    outgoing: Outgoing,
+    groups: Vec<Arc<Alertmanagers>>,
+    capacity: usize,
+}
+
+struct Tenant {
+    /// What `settings` were made of.
+    overrides: Option<AlertmanagerConfig>,
+    settings: Result<Arc<Settings>, String>,
+    /// By group.
+    queues: Vec<Arc<Mutex<Queue>>>,
+}
+
+struct Alertmanagers {
+    target: Target,
+    /// Set if the host is an SRV name.
+    refresh_interval: Option<Duration>,
+    /// What DNS said, and until when that holds.
+    discovered: Mutex<(dns::Servers, Duration)>,
+}
+
+/// Alerts stay in it until they are delivered. A task runs while there are any.
+struct Queue {
+    group: Arc<Alertmanagers>,
+    /// By number, oldest first.
+    alerts: BTreeMap<u64, Arc<Message>>,
+    /// Numbers by [`Message::id`].
+    numbers: HashMap<u128, u64>,
+    next_number: u64,
+    has_task: bool,
+}
+
+impl Notifier {
+    pub(crate) fn new(sending: Sending) -> Result<Self, String> {
+        let default = Settings::new(&sending.config.alertmanager(), &sending).map_err(|why| format!("ruler.{why}"))?;
+        for group in &default.groups {
+            sending.transport.check(&group.target).map_err(|why| format!("ruler.alertmanager_client: {why}"))?;
+        }
+        Ok(Notifier { sending, default, tenants: Mutex::default() })
+    }
+
+    /// Whether no alert of the tenant waits.
+    pub(crate) fn is_idle(&self, tenant: &TenantId) -> bool {
+        let is_idle = |known: &Tenant| known.settings.is_ok() && known.queues.iter().all(|queue| queue.lock().alerts.is_empty());
+        self.tenants.lock().get(tenant).is_none_or(is_idle)
+    }
+
+    /// Queues alerts. Fails if the tenant's own settings are wrong.
+    pub(crate) fn send(&self, tenant: &TenantId, messages: Vec<Message>) -> Result<(), String> {
+        let Sending { metrics, seams, .. } = &self.sending;
+        let (settings, queues) = self.queues_of(tenant).inspect_err(|_| _ = metrics.alerts_dropped.inc_by(messages.len() as u64))?;
+        let relabel = |mut message: Message| {
+            message.labels = settings.outgoing.apply(&message.labels)?;
+            Some(Arc::new(message))
+        };
+        let messages: Vec<_> = messages.into_iter().filter_map(relabel).collect();
+        for shared in queues.into_iter().filter(|_| !messages.is_empty()) {
+            let mut queue = shared.lock();
+            let before = queue.alerts.len();
+            messages.iter().for_each(|message| queue.push(message.clone()));
+            while queue.alerts.len() > settings.capacity && queue.pop_up_to(u64::MAX) {
+                metrics.alerts_dropped.inc();
+            }
+            metrics.queue.inc_by(queue.alerts.len() as i64 - before as i64);
+            if !std::mem::replace(&mut queue.has_task, true) {
+                seams.spawner.spawn("alerts", Box::pin(drain(shared.clone(), tenant.clone(), self.sending.clone())));
+            }
+        }
+        Ok(())
+    }
+
+    /// When the tenant's settings change, what waits goes to the URL that takes the place of the old one.
+    fn queues_of(&self, tenant: &TenantId) -> Result<(Arc<Settings>, Vec<Arc<Mutex<Queue>>>), String> {
+        let (limits, mut tenants) = (self.sending.limits.limits(tenant), self.tenants.lock());
+        let new = || Tenant { overrides: None, settings: Ok(self.default.clone()), queues: Vec::new() };
+        let known = tenants.entry(tenant.clone()).or_insert_with(new);
+        if known.overrides != limits.ruler_alertmanager_config {
+            known.overrides = limits.ruler_alertmanager_config.clone();
+            let settings = known.overrides.as_ref().map_or_else(|| Ok(self.default.clone()), |own| Settings::new(own, &self.sending));
+            let settings = settings.map_err(|why| format!("ruler_alertmanager_config.{why}"));
+            known.settings = settings.inspect_err(|why| warn!(%tenant, why, "the alerts of a tenant cannot be sent"));
+        }
+        let settings = known.settings.clone()?;
+        for (number, group) in settings.groups.iter().cloned().enumerate() {
+            match known.queues.get(number) {
+                Some(queue) => queue.lock().group = group,
+                None => known.queues.push(Arc::new(Mutex::new(Queue::new(group)))),
+            }
+        }
+        for unused in known.queues.drain(settings.groups.len()..) {
+            while unused.lock().pop_up_to(u64::MAX) {
+                self.sending.metrics.queue.dec();
+            }
+        }
+        Ok((settings, known.queues.clone()))
+    }
+}
+
+impl Settings {
+    fn new(config: &AlertmanagerConfig, sending: &Sending) -> Result<Arc<Self>, String> {
+        let urls = config.alertmanager_url.split(',').map(str::trim).filter(|url| !url.is_empty());
+        let groups = urls.map(|url| Alertmanagers::new(url, config)).collect::<Result<_, _>>();
+        let outgoing = Outgoing::new(&sending.config.external_labels, &config.alert_relabel_configs);
+        Ok(Arc::new(Settings {
+            groups: groups.map_err(|why| format!("alertmanager_url: {why}"))?,
+            outgoing: outgoing.map_err(|why| format!("alert_relabel_configs: {why}"))?,
+            capacity: config.notification_queue_capacity.max(1),
+        }))
+    }
+}
+
+impl Queue {
+    fn new(group: Arc<Alertmanagers>) -> Self {
+        Queue { group, alerts: BTreeMap::new(), numbers: HashMap::new(), next_number: 0, has_task: false }
+    }
+
+    /// Replaces what waits of the same alert. After an outage that would have an end in the past, and resolve an alert that still fires.
+    fn push(&mut self, message: Arc<Message>) {
+        if let Some(older) = self.numbers.insert(message.id(), self.next_number) {
+            self.alerts.remove(&older);
+        }
+        self.alerts.insert(self.next_number, message);
+        self.next_number += 1;
+    }
+
+    /// Removes the oldest alert, unless its number is higher.
+    fn pop_up_to(&mut self, number: u64) -> bool {
+        let oldest = self.alerts.first_entry().filter(|oldest| *oldest.key() <= number);
+        oldest.map(|oldest| self.numbers.remove(&oldest.remove().id())).is_some()
+    }
+}
+
+/// Sends until the queue is empty.
+async fn drain(queue: Arc<Mutex<Queue>>, tenant: TenantId, sending: Sending) {
+    let mut pause = PAUSE_MIN;
+    loop {
+        let (group, batch) = {
+            let mut queue = queue.lock();
+            queue.has_task = !queue.alerts.is_empty();
+            (queue.group.clone(), queue.alerts.iter().take(BATCH_MAX).map(|(number, alert)| (*number, alert.clone())).collect::<Vec<_>>())
+        };
+        let Some((last, _)) = batch.last() else { return };
+        let body = serde_json::to_vec(&batch.iter().map(|(_, alert)| &**alert).collect::<Vec<_>>()).expect("alerts are plain data");
+        match group.post(&tenant, body.into(), &sending).await {
+            Ok(()) => {
+                if pause > PAUSE_MIN {
+                    info!(%tenant, url = %group.target.url, "Alertmanager takes alerts again");
+                }
+                sending.metrics.alerts_sent.inc_by(batch.len() as u64);
+            }
+            // It keeps the valid ones of a batch. Those behind it must not wait.
+            Err(Failure { why, is_final: true }) => warn!(%tenant, error = why, "alerts are refused"),
+            Err(Failure { why, .. }) => {
+                if pause == PAUSE_MIN {
+                    warn!(%tenant, error = why, "cannot send alerts, retrying");
+                }
+                sending.seams.clock.sleep(pause.min(sending.config.resend_delay.max(PAUSE_MIN))).await;
+                pause = (2 * pause).min(PAUSE_MAX);
+                continue;
+            }
+        }
+        pause = PAUSE_MIN;
+        while queue.lock().pop_up_to(*last) {
+            sending.metrics.queue.dec();
+        }
+    }
+}
+
+impl Alertmanagers {
+    fn new(url: &str, config: &AlertmanagerConfig) -> Result<Arc<Self>, String> {
+        let target = Target::alertmanager(url, config)?;
+        let host = target.url.host_str().unwrap_or_default();
+        if config.enable_alertmanager_discovery && !host.starts_with('_') {
+            return Err(format!("with discovery the host must be an SRV name such as _web._tcp.{host}"));
+        }
+        let refresh_interval = config.enable_alertmanager_discovery.then_some(config.alertmanager_refresh_interval);
+        Ok(Arc::new(Alertmanagers { target, refresh_interval, discovered: Mutex::default() }))
+    }
+
+    /// Sends to all. One that takes the alerts is enough.
+    async fn post(&self, tenant: &TenantId, body: Bytes, sending: &Sending) -> Result<(), Failure> {
+        let targets = self.targets(sending).await.map_err(Failure::transient)?;
+        let results = join_all(targets.iter().map(|target| sending.transport.post(target, Some(tenant), body.clone()))).await;
+        let failures: Vec<Failure> = results.into_iter().filter_map(Result::err).collect();
+        sending.metrics.notification_failures.inc_by(failures.len() as u64);
+        let why = failures.iter().map(|failure| failure.why.as_str()).collect::<Vec<_>>().join("; ");
+        if failures.len() == targets.len() {
+            return Err(Failure { why, is_final: failures.iter().all(|failure| failure.is_final) });
+        }
+        if !failures.is_empty() {
+            warn!(%tenant, error = why, "only some Alertmanagers of a group took the alerts");
+        }
+        Ok(())
+    }
+
+    /// While DNS fails, its last answer holds.
+    async fn targets(&self, Sending { seams, metrics, .. }: &Sending) -> Result<Vec<Target>, String> {
+        let Some(refresh_interval) = self.refresh_interval else { return Ok(vec![self.target.clone()]) };
+        let (name, now) = (self.target.url.host_str().unwrap_or_default(), seams.clock.monotonic());
+        let (mut servers, valid_until) = self.discovered.lock().clone();
+        if now >= valid_until {
+            match dns::srv(name, seams).await.inspect_err(|_| _ = metrics.notification_failures.inc()) {
+                Ok(found) => servers = found,
+                Err(error) if servers.is_empty() => return Err(format!("look up {name}: {error}")),
+                Err(error) => warn!(name, %error, "cannot look up Alertmanagers, keeping the known ones"),
+            }
+            *self.discovered.lock() = (servers.clone(), now.saturating_add(refresh_interval));
+        }
+        let at = |(host, port): (String, u16)| {
+            let mut target = self.target.clone();
+            let is_set = target.url.set_host(Some(&host)).is_ok() && target.url.set_port(Some(port)).is_ok();
+            is_set.then_some(target).ok_or_else(|| format!("look up {name}: {host:?} is not a host name"))
+        };
+        servers.into_iter().map(at).collect()
+    }
+}

@@ -1,0 +1,172 @@
+//! Recorded samples on their way to the receivers of remote write. Each client of each tenant has a log of its own, so one that is down holds up no other.
+
+use super::relabel::Outgoing;
+use super::sample_log::SampleLog;
+use super::{Failure, PAUSE_MAX, PAUSE_MIN, Sending, Target, write_request};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use skald_config::{RemoteWriteClient, Written};
+use skald_model::seam::run_blocking;
+use skald_model::{DiskId, TenantId, Timestamp};
+use skald_rpc::Sample;
+use skald_runtime::chain;
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tracing::{info, warn};
+
+/// In the data directory: the log of `remote_write_url`, for all tenants; and those of named clients, by tenant and name.
+const OF_URL: &str = "ruler";
+const OF_CLIENTS: &str = "remote-write";
+/// Most series of one request.
+const REQUEST_SERIES_MAX: usize = 2000;
+
+type Overrides = BTreeMap<String, Written>;
+
+pub(crate) struct Recorder {
+    sending: Sending,
+    data_dir: PathBuf,
+    disk: DiskId,
+    /// The clients of each tenant, and the overrides that they were made of.
+    clients: Mutex<HashMap<TenantId, (Overrides, Arc<[Client]>)>>,
+    /// By folder.
+    logs: Mutex<HashMap<PathBuf, Arc<SampleLog>>>,
+}
+
+struct Client {
+    /// `None` for `remote_write_url`.
+    name: Option<String>,
+    target: Target,
+    outgoing: Outgoing,
+}
+
+impl Recorder {
+    /// Checks the configured clients, and starts to send what an earlier process left. Blocks on the disk.
+    pub(crate) fn open(sending: Sending, data_dir: PathBuf, disk: DiskId) -> Result<Arc<Self>, String> {
+        for client in Client::all(&sending, &Overrides::new())?.iter() {
+            sending.transport.check(&client.target).map_err(|why| format!("{}: {why}", key(client.name.as_deref())))?;
+        }
+        let mut dirs = Vec::from_iter((!sending.config.remote_write_url.is_empty()).then(|| data_dir.join(OF_URL)));
+        if sending.config.remote_write.enabled {
+            let below = |dir: PathBuf| {
+                let entries = sending.seams.disk.list(&dir).unwrap_or_default();
+                entries.into_iter().filter(|entry| entry.is_dir).map(move |entry| dir.join(entry.name))
+            };
+            dirs.extend(below(data_dir.join(OF_CLIENTS)).flat_map(below));
+        }
+        let recorder = Arc::new(Recorder { sending, data_dir, disk, clients: Mutex::default(), logs: Mutex::default() });
+        dirs.into_iter().try_for_each(|dir| recorder.log(dir).map(drop))?;
+        Ok(recorder)
+    }
+
+    /// Keeps samples of one time on disk until they are sent.
+    pub(crate) async fn record(self: &Arc<Self>, tenant: &TenantId, samples: Vec<Sample>, at: Timestamp) -> Result<(), String> {
+        if self.sending.limits.limits(tenant).ruler_remote_write_disabled {
+            return Ok(());
+        }
+        let (recorder, clients, tenant) = (self.clone(), self.clients_of(tenant)?, tenant.clone());
+        let append = move || {
+            let appended = clients.iter().map(|client| recorder.append(&tenant, client, &samples, at)).reduce(Result::and);
+            appended.ok_or("recorded samples have nowhere to go: set ruler.remote_write_url or enable ruler.remote_write")?
+        };
+        run_blocking(self.sending.seams.spawner.as_ref(), append).await.map_err(|stopped| stopped.to_string())?
+    }
+
+    fn append(self: &Arc<Self>, tenant: &TenantId, client: &Client, samples: &[Sample], at: Timestamp) -> Result<(), String> {
+        let relabel = |sample: &Sample| Some(Sample { labels: client.outgoing.apply(&sample.labels)?, value: sample.value });
+        let mut samples: Vec<Sample> = samples.iter().filter_map(relabel).collect();
+        if samples.is_empty() {
+            return Ok(());
+        }
+        // Receivers refuse a whole request that has a series twice. A value wins over the stale marker of another rule.
+        samples.sort_by(|one, two| (&one.labels, one.value.is_nan()).cmp(&(&two.labels, two.value.is_nan())));
+        samples.dedup_by(|later, first| {
+            let is_repeated = later.labels == first.labels;
+            if is_repeated && !later.value.is_nan() {
+                warn!(%tenant, record = first.labels.get("__name__"), "a series is recorded twice, keeping the first value");
+            }
+            is_repeated
+        });
+        let requests: Result<Vec<_>, _> = samples.chunks(REQUEST_SERIES_MAX).map(|samples| write_request::encode(samples, at)).collect();
+        self.log(self.dir(tenant, client))?.append(tenant, &requests.map_err(|error| error.to_string())?).map_err(|error| chain(&error))
+    }
+
+    fn clients_of(&self, tenant: &TenantId) -> Result<Arc<[Client]>, String> {
+        let (limits, mut known) = (self.sending.limits.limits(tenant), self.clients.lock());
+        let overrides = &limits.ruler_remote_write_config;
+        if known.get(tenant).is_none_or(|(before, _)| before != overrides) {
+            known.insert(tenant.clone(), (overrides.clone(), Client::all(&self.sending, overrides)?));
+        }
+        Ok(known[tenant].1.clone())
+    }
+
+    fn dir(&self, tenant: &TenantId, client: &Client) -> PathBuf {
+        match &client.name {
+            Some(name) => self.data_dir.join(format!("{OF_CLIENTS}/{tenant}/client-{}", utf8_percent_encode(name, NON_ALPHANUMERIC))),
+            None => self.data_dir.join(OF_URL),
+        }
+    }
+
+    /// The log in a folder. The first call opens it and starts to send from it.
+    fn log(self: &Arc<Self>, dir: PathBuf) -> Result<Arc<SampleLog>, String> {
+        let mut logs = self.logs.lock();
+        if let Some(log) = logs.get(&dir) {
+            return Ok(log.clone());
+        }
+        let log = Arc::new(SampleLog::open(&dir, self.disk, self.sending.seams.clone()).map_err(|error| chain(&error))?);
+        logs.insert(dir.clone(), log.clone());
+        let (recorder, own) = (self.clone(), log.clone());
+        let drain = async move { own.drain(|tenant, request| recorder.send(&own, &dir, tenant, request)).await.unwrap_or_default() };
+        self.sending.seams.spawner.spawn("recorded samples", Box::pin(drain));
+        Ok(log)
+    }
+
+    /// Retries until the request is taken or refused, or the log is full.
+    async fn send(&self, log: &SampleLog, dir: &Path, tenant: TenantId, request: Bytes) {
+        let Sending { metrics, seams, .. } = &self.sending;
+        let mut pause = PAUSE_MIN;
+        while let Err(Failure { why, is_final }) = self.post(dir, &tenant, request.clone()).await {
+            metrics.recorded_failures.inc();
+            if is_final || log.is_full() {
+                return warn!(%tenant, why, "recorded samples are dropped");
+            }
+            if pause == PAUSE_MIN {
+                warn!(%tenant, why, "cannot send recorded samples, retrying");
+            }
+            seams.clock.sleep(pause).await;
+            pause = (2 * pause).min(PAUSE_MAX);
+        }
+        if pause > PAUSE_MIN {
+            info!(%tenant, "recorded samples are taken again");
+        }
+        metrics.recorded_writes.inc();
+    }
+
+    /// One attempt, with the settings that are in force now.
+    async fn post(&self, dir: &Path, tenant: &TenantId, request: Bytes) -> Result<(), Failure> {
+        let clients = self.clients_of(tenant).map_err(Failure::transient)?;
+        let removed = || Failure { why: format!("the client of {} is no longer configured", dir.display()), is_final: true };
+        let client = clients.iter().find(|client| self.dir(tenant, client) == dir).ok_or_else(removed)?;
+        self.sending.transport.post(&client.target, self.sending.config.remote_write.add_org_id_header.then_some(tenant), request).await
+    }
+}
+
+impl Client {
+    fn all(Sending { config, .. }: &Sending, overrides: &Overrides) -> Result<Arc<[Client]>, String> {
+        let named = config.remote_write.clients_of(overrides).map_err(|error| error.to_string())?;
+        let of_url = RemoteWriteClient { url: config.remote_write_url.clone(), ..RemoteWriteClient::default() };
+        let all = named.into_iter().map(|(name, client)| (Some(name), client)).chain((!of_url.url.is_empty()).then_some((None, of_url)));
+        let new = |(name, client): (Option<String>, RemoteWriteClient)| {
+            let wrong = |why| format!("{}: {why}", key(name.as_deref()));
+            let outgoing = Outgoing::new(&config.external_labels, &client.write_relabel_configs).map_err(wrong)?;
+            Ok(Client { target: Target::remote_write(client).map_err(wrong)?, outgoing, name })
+        };
+        all.map(new).collect()
+    }
+}
+
+/// What the configuration calls a client.
+fn key(name: Option<&str>) -> String {
+    name.map_or_else(|| "ruler.remote_write_url".to_owned(), |name| format!("ruler.remote_write.clients.{name}"))
+}

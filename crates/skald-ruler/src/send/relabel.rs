@@ -1,0 +1,34 @@
+use crate::alert::Texts;
+use serde_json::Value;
+use skald_config::Written;
+use skald_pipeline::{LabelSet, Relabel, RelabelConfig};
+use skald_runtime::chain;
+
+/// What happens to labels on their way out: external labels are added, then relabeling rules run.
+pub(super) struct Outgoing {
+    external: Texts,
+    relabel: Relabel,
+}
+
+impl Outgoing {
+    pub(super) fn new(external: &Texts, rules: &[Written]) -> Result<Self, String> {
+        let rules = rules.iter().cloned().map(read).collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        Ok(Outgoing { external: external.clone(), relabel: Relabel::new(&rules).map_err(|error| chain(&error))? })
+    }
+
+    /// `None` if the alert or series is dropped.
+    pub(super) fn apply(&self, own: &Texts) -> Option<Texts> {
+        let external = self.external.iter().filter(|(name, _)| !own.contains_key(*name));
+        let mut labels: LabelSet = own.iter().chain(external).map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let is_kept = self.relabel.apply(&mut labels) && !labels.is_empty();
+        is_kept.then(|| labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+}
+
+fn read(mut rule: Written) -> Result<RelabelConfig, serde_json::Error> {
+    // `regex: true` and `replacement: 1` are texts.
+    for (_, value) in rule.iter_mut().filter(|(key, value)| *key != "modulus" && (value.is_boolean() || value.is_number())) {
+        *value = value.to_string().into();
+    }
+    serde_json::from_value(Value::Object(rule))
+}

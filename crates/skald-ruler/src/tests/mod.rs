@@ -1,0 +1,249 @@
+//! Whole rulers on a simulated clock, disk and network.
+
+mod api;
+mod delivery;
+mod faults;
+mod time;
+
+use crate::alert::{Texts, passed};
+use crate::evaluate::Compiled;
+use crate::memory::InMemory;
+use crate::schedule::Schedule;
+use crate::send::write_request::WriteRequest;
+use crate::send::{Failure, Target, Transport};
+use crate::{All, Group, Metrics, Parts, Ruler};
+use async_trait::async_trait;
+use axum::body::Body;
+use bytes::Bytes;
+use http::Request;
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+use prost::Message;
+use serde_json::Value;
+use skald_config::{Config, Mode, Overrides, Source};
+use skald_model::seam::Clock;
+use skald_model::{DiskId, TenantId, TimeRange, Timestamp};
+use skald_rpc::{Querier, Sample, TaggedQuery, Unanswered};
+use skald_runtime::tenancy::identified;
+use skald_store::{MemoryStore, ObjectStore};
+use skald_testkit::{SimClock, SimWorld, labels, rows};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tower::ServiceExt;
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_secs(60);
+/// Lines of the last minute, by pod.
+const LINES: &str = r#"sum by (pod) (count_over_time({app="a"}[1m]))"#;
+
+/// The querier and all receivers.
+struct Others {
+    clock: Arc<SimClock>,
+    state: Mutex<OthersState>,
+}
+
+#[derive(Default)]
+struct OthersState {
+    /// By pod.
+    lines: BTreeMap<&'static str, Vec<(i64, &'static str)>>,
+    /// Hosts, and `querier`.
+    down: Vec<&'static str>,
+    query_time: Duration,
+    /// Number of queries in each call of the querier.
+    calls: Vec<usize>,
+    posts: Vec<Post>,
+}
+
+#[derive(Clone)]
+struct Post {
+    at: Timestamp,
+    target: Target,
+    tenant: Option<TenantId>,
+    body: Bytes,
+}
+
+impl Others {
+    fn logs(&self) -> Result<InMemory, Unanswered> {
+        let state = self.state.lock();
+        let streams = state.lines.iter().map(|(pod, lines)| (labels(&[("app", "a"), ("pod", pod)]), rows(lines)));
+        if state.down.contains(&"querier") { Err(Unanswered::unavailable("an ingester is away")) } else { Ok(InMemory(streams.collect())) }
+    }
+}
+
+#[async_trait]
+impl Querier for Others {
+    async fn evaluate(&self, _: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, Unanswered>> {
+        self.state.lock().calls.push(queries.len());
+        let query_time = self.state.lock().query_time;
+        self.clock.sleep(query_time).await;
+        queries.iter().map(|query| self.logs()?.samples(&query.text, at)).collect()
+    }
+
+    async fn lines(&self, tenant: &TenantId, query: &TaggedQuery, range: TimeRange, limit: usize) -> Result<Vec<String>, Unanswered> {
+        self.logs()?.lines(tenant, query, range, limit).await
+    }
+
+    async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, Unanswered> {
+        self.logs()?.watermark(tenant, selector, range).await
+    }
+}
+
+#[async_trait]
+impl Transport for Others {
+    fn check(&self, _: &Target) -> Result<(), String> {
+        Ok(())
+    }
+
+    async fn post(&self, target: &Target, tenant: Option<&TenantId>, body: Bytes) -> Result<(), Failure> {
+        let mut state = self.state.lock();
+        if state.down.iter().any(|host| target.url.host_str() == Some(host)) {
+            return Err(Failure::transient("connection refused".to_owned()));
+        }
+        if String::from_utf8_lossy(&body).contains("invalid") {
+            return Err(Failure { why: "400".to_owned(), is_final: true });
+        }
+        state.posts.push(Post { at: self.clock.now(), target: target.clone(), tenant: tenant.cloned(), body });
+        Ok(())
+    }
+}
+
+/// What outlives a ruler. It begins a second after tick 0 of groups that query [`LINES`] for the tenant `t`.
+struct World {
+    sim: SimWorld,
+    store: Arc<dyn ObjectStore>,
+    others: Arc<Others>,
+    config: Config,
+    limits: Arc<Overrides>,
+    tick_zero: Timestamp,
+}
+
+impl World {
+    fn new(config: &str) -> Self {
+        Self::try_new(config).unwrap()
+    }
+
+    fn try_new(config: &str) -> Result<Self, String> {
+        let sim = SimWorld::new(1);
+        sim.disk.plant(Path::new("/skald.yaml"), format!("{config}\nmemory_limit: 4GB\nruntime_config: {{file: /t.yaml}}").as_bytes());
+        sim.disk.plant(Path::new("/t.yaml"), b"");
+        let source = Source { mode: Mode::SingleProcess, file: Some("/skald.yaml".into()), flags: Vec::new(), environment: Vec::new() };
+        let config = skald_config::load(&source, &*sim.disk).map_err(|error| error.to_string())?.config;
+        let limits = Overrides::load(&config, sim.disk.clone()).unwrap();
+        let group = Group::parse(&format!("rules: [{{alert: A, expr: '{LINES}'}}]")).unwrap();
+        let tick_zero = Schedule::of(&TenantId::parse("t").unwrap(), &Compiled::new(group, &config.ruler)).next(sim.clock.now());
+        sim.clock.advance(passed(sim.clock.now().0, tick_zero) + SECOND);
+        let others = Arc::new(Others { clock: sim.clock.clone(), state: Mutex::default() });
+        Ok(World { sim, store: Arc::new(MemoryStore::new()), others, config, limits, tick_zero })
+    }
+
+    fn parts(&self) -> Parts {
+        Parts {
+            config: self.config.ruler_with_storage(),
+            limits: self.limits.clone(),
+            seams: self.sim.seams(),
+            store: self.store.clone(),
+            querier: self.others.clone(),
+            share: Arc::new(All),
+            metrics: Metrics::register(&mut Default::default()),
+            data_dir: "/data".into(),
+            disk_id: DiskId(1),
+        }
+    }
+
+    fn start(&self) -> Ruler {
+        let ruler = Ruler::over(self.others.clone(), self.parts()).unwrap();
+        ruler.start();
+        ruler
+    }
+
+    fn start_with(&self, rules: &str) -> Ruler {
+        let ruler = self.start();
+        self.set(&ruler, "g", rules);
+        ruler
+    }
+
+    fn set(&self, ruler: &Ruler, name: &str, rules: &str) {
+        let group = format!("{{name: {name}, rules: [{}]}}", rules.replace("LINES", LINES));
+        let (status, text) = self.call(ruler, "POST", "/loki/api/v1/rules/web", &group);
+        assert_eq!(status, 202, "{text}");
+    }
+
+    fn kill(&self, ruler: Ruler) {
+        self.sim.spawner.drop_tasks();
+        drop(ruler);
+    }
+
+    fn override_limits(&self, limits: &str) {
+        self.sim.disk.plant(Path::new("/t.yaml"), format!("overrides: {{t: {{{limits}}}}}").as_bytes());
+        self.limits.reload().unwrap();
+    }
+
+    fn tick(&self, number: u32) -> Timestamp {
+        self.tick_zero.plus(number * MINUTE)
+    }
+
+    /// Adds a line at each of some ticks.
+    fn log(&self, pod: &'static str, line: &'static str, ticks: impl IntoIterator<Item = u32>) {
+        ticks.into_iter().for_each(|tick| self.log_at(pod, line, self.tick(tick)));
+    }
+
+    fn log_at(&self, pod: &'static str, line: &'static str, at: Timestamp) {
+        self.others.state.lock().lines.entry(pod).or_default().push((at.0, line));
+    }
+
+    fn down(&self, names: &[&'static str]) {
+        self.others.state.lock().down = names.to_vec();
+    }
+
+    fn pass(&self, time: Duration) {
+        self.sim.spawner.run_by(&self.sim.clock, self.sim.clock.sleep(time));
+    }
+
+    fn call(&self, ruler: &Ruler, method: &str, path: &str, body: &str) -> (u16, String) {
+        let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "t").body(Body::from(body.to_owned()));
+        let answer = self.sim.spawner.run(identified(ruler.routes(), true).oneshot(request.unwrap())).unwrap();
+        let status = answer.status().as_u16();
+        (status, String::from_utf8_lossy(&self.sim.spawner.run(answer.into_body().collect()).unwrap().to_bytes()).into_owned())
+    }
+
+    /// The rules of the first group, as Grafana gets them.
+    fn rules(&self, ruler: &Ruler) -> Value {
+        let answer: Value = serde_json::from_str(&self.call(ruler, "GET", "/prometheus/api/v1/rules", "").1).unwrap();
+        answer["data"]["groups"][0]["rules"].clone()
+    }
+
+    /// State and health of the first rule.
+    fn state(&self, ruler: &Ruler) -> String {
+        ["state", "health"].map(|key| self.rules(ruler)[0][key].as_str().unwrap().to_owned()).join(" ")
+    }
+
+    fn posts(&self, host: &str) -> Vec<Post> {
+        self.others.state.lock().posts.iter().filter(|post| post.target.url.host_str() == Some(host)).cloned().collect()
+    }
+
+    /// What an Alertmanager got, and when.
+    fn alerts(&self, host: &str) -> Vec<(Timestamp, Value)> {
+        let of_post = |post: Post| serde_json::from_slice::<Vec<Value>>(&post.body).unwrap().into_iter().map(move |alert| (post.at, alert));
+        self.posts(host).into_iter().flat_map(of_post).collect()
+    }
+
+    /// What a receiver of remote write got: tick, labels and value.
+    fn samples(&self, host: &str) -> Vec<(i64, Texts, f64)> {
+        let decode = |post: Post| WriteRequest::decode(&snap::raw::Decoder::new().decompress_vec(&post.body).unwrap()[..]).unwrap().series;
+        let samples = self.posts(host).into_iter().flat_map(decode).map(|series| {
+            let tick = (series.samples[0].timestamp - self.tick_zero.0 / 1_000_000) / 60_000;
+            (tick, series.labels.into_iter().map(|label| (label.name, label.value)).collect(), series.samples[0].value)
+        });
+        samples.collect()
+    }
+
+    fn recorded_ticks(&self, host: &str) -> Vec<i64> {
+        self.samples(host).iter().map(|sample| sample.0).collect()
+    }
+}
+
+fn time_of(text: &Value) -> Timestamp {
+    Timestamp(text.as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_nanosecond() as i64)
+}
