@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Breaks each rule of the cluster on purpose, and counts the seeds after which the simulation notices.
+"""Breaks each rule of the cluster on purpose, and reports whether the simulation notices: in a scripted scenario, or after how many seeds.
 
 All breaks are built at once, each behind a switch. This changes the sources, and changes them back: run it on a tree without other changes.
 Arguments: most seeds for a rule, and words of the rules to try (all without).
@@ -15,7 +15,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ["cargo", "test", "--workspace", "--test", "failures", "--no-run"]
-TEST = "every_acknowledged_entry"
+SCENARIOS = "scenarios"
+SEEDED = "every_acknowledged_entry"
 SWITCH = "SKALD_BROKEN_RULE"
 
 
@@ -135,8 +136,8 @@ BREAKS = [
     Break(
         "what waits for its upload is read from its ingester",
         "crates/skald-store/src/catalog/reading.rs",
-        "if live.contains(path.as_str()) || is_absorbed {",
-        "if live.contains(path.as_str()) || is_absorbed || BROKEN {",
+        "if live.contains(path.as_str()) || slot.absorbs(&path) {",
+        "if live.contains(path.as_str()) || slot.absorbs(&path) || BROKEN {",
     ),
     Break(
         "who may have an older listing of the bucket than ingesters tell of lists it again",
@@ -201,19 +202,17 @@ def build() -> Path:
     return ROOT / program.group(1)
 
 
-def seeds_until_noticed(program: Path, number: int, most: int) -> str:
-    """Runs the simulation seed by seed with a rule broken."""
-    for seed in range(most):
-        run = subprocess.run(
-            [program, TEST],
-            cwd=ROOT / "crates/skald-sim",
-            capture_output=True,
-            check=False,
-            env={**os.environ, SWITCH: str(number), "SKALD_SIM_FIRST": str(seed), "SKALD_SIM_SEEDS": "1"},
-        )
-        if run.returncode != 0:
-            return str(seed + 1)
-    return f"not within {most}"
+def fails(program: Path, tests: str, number: int, seed: int = 0) -> bool:
+    """Whether one of the tests fails with a rule broken."""
+    env = {**os.environ, SWITCH: str(number), "SKALD_SIM_FIRST": str(seed), "SKALD_SIM_SEEDS": "1"}
+    return subprocess.run([program, tests], cwd=ROOT / "crates/skald-sim", capture_output=True, check=False, env=env).returncode != 0
+
+
+def noticed_by(program: Path, number: int, most: int) -> str:
+    """Runs the scenarios with a rule broken, and then the simulation seed by seed."""
+    if fails(program, SCENARIOS, number):
+        return "a scenario"
+    return next((f"seed {seed}" for seed in range(most) if fails(program, SEEDED, number, seed)), f"none of {most} seeds")
 
 
 def main(arguments: list[str]) -> None:
@@ -222,9 +221,9 @@ def main(arguments: list[str]) -> None:
     wanted = arguments[1:] or [""]
     tried = [(number, rule.rule) for number, rule in enumerate(BREAKS) if any(word in rule.rule for word in wanted)]
     program = build()
-    print("| rule | seeds until it is noticed |\n|---|---|", flush=True)
+    print("| rule | noticed by |\n|---|---|", flush=True)
     with ThreadPoolExecutor(os.cpu_count()) as threads:
-        for (_, rule), noticed in zip(tried, threads.map(lambda one: seeds_until_noticed(program, one[0], most), tried), strict=True):
+        for (_, rule), noticed in zip(tried, threads.map(lambda one: noticed_by(program, one[0], most), tried), strict=True):
             print(f"| {rule} | {noticed} |", flush=True)
 
 

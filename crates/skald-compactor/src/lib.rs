@@ -115,9 +115,9 @@ impl Compactor {
         self.seams.spawner.spawn("compactor", Box::pin(task));
     }
 
-    /// The same over another catalogue, and whether several ingesters flush copies of the same entries.
-    pub fn over(&self, catalog: Arc<Catalog>, has_copies: bool) -> Self {
-        Compactor { catalog, has_copies, ..self.clone() }
+    /// Sets whether several ingesters flush copies of the same entries.
+    pub fn expect_copies(&mut self, has_copies: bool) {
+        self.has_copies = has_copies;
     }
 
     /// Merges and indexes what is due, and waits until the interval is over.

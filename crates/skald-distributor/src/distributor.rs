@@ -93,7 +93,7 @@ impl Distributor {
 
 /// A tenant, and the limits that were in force when its push came.
 #[derive(Clone)]
-struct Whose {
+struct TenantContext {
     tenant: TenantId,
     limits: Arc<Limits>,
 }
@@ -102,42 +102,48 @@ impl Inner {
     async fn take(self: &Arc<Self>, route: Route<'_>, parts: &Parts, body: Body) -> Result<Stored, PushFailure> {
         let (tenant, headers) = (Asker::found(&parts.extensions).tenant()?, &parts.headers);
         tracing::Span::current().record("tenant", tenant.as_str());
-        let whose = Whose { limits: self.limits.limits(&tenant), tenant };
+        let ctx = TenantContext { limits: self.limits.limits(&tenant), tenant };
         let mut held = Reservation::new(&self.in_flight);
         let mut head = Head::read(route, headers)?;
-        let too_large = |failure| self.count_too_large(&whose.tenant, route.sender(), headers, failure);
+        let too_large = |failure| self.count_too_large(&ctx.tenant, route.sender(), headers, failure);
         let mut body = receive(headers, body, &self.config, &mut held).await.map_err(too_large)?;
         head.unframe(&mut body)?;
         // What was reserved is held until the ingester has answered.
-        let (taken, _held) = self.decode(&whose, head, body, held).await.map_err(too_large)?;
-        self.finish(&whose, route.sender(), taken).await
+        let (taken, _held) = self.decode(&ctx, head, body, held).await.map_err(too_large)?;
+        self.finish(&ctx, route.sender(), taken).await
     }
 
     async fn decode(
         self: &Arc<Self>,
-        whose: &Whose,
+        ctx: &TenantContext,
         head: Head,
         body: Vec<u8>,
         mut held: Reservation,
     ) -> Result<(Taken, Reservation), PushFailure> {
         if head.format.expanded_len(&body) < POOL_FROM_BYTES as u64 {
-            return self.decode_now(whose, &head, &body, held);
+            return self.decode_now(ctx, &head, &body, held);
         }
         // Dropped with this future, when the client leaves.
         let caller = Arc::new(());
         held.work_for(&caller);
-        let (inner, whose) = (self.clone(), whose.clone());
-        let decoded = run_on_pool(&*self.cpu, move || inner.decode_now(&whose, &head, &body, held)).await;
+        let (inner, ctx) = (self.clone(), ctx.clone());
+        let decoded = run_on_pool(&*self.cpu, move || inner.decode_now(&ctx, &head, &body, held)).await;
         decoded.map_err(|_| PushFailure::Stopped)?
     }
 
     /// The reservation travels along, so that what a client left behind stays counted until the work on it ends.
-    fn decode_now(&self, whose: &Whose, head: &Head, body: &[u8], mut held: Reservation) -> Result<(Taken, Reservation), PushFailure> {
+    fn decode_now(
+        &self,
+        ctx: &TenantContext,
+        head: &Head,
+        body: &[u8],
+        mut held: Reservation,
+    ) -> Result<(Taken, Reservation), PushFailure> {
         let opened = head.format.open(body, &self.config, &mut held)?;
         let backfill = head.backfill.as_deref();
         let now = self.clock.now();
         let sender = if matches!(head.format.content, Content::OtlpJson | Content::OtlpProtobuf) { Sender::Otlp } else { Sender::Loki };
-        let mut intake = Intake::new(&whose.tenant, &whose.limits, &self.identities, backfill, sender, &mut held, now);
+        let mut intake = Intake::new(&ctx.tenant, &ctx.limits, &self.identities, backfill, sender, &mut held, now);
         match head.format.content {
             Content::Json(schema) => json::read(&opened, schema, &mut intake)?,
             Content::Snappy | Content::Protobuf => protobuf::read(&opened, &mut intake)?,
@@ -148,8 +154,8 @@ impl Inner {
     }
 
     /// From a batch to the answer.
-    async fn finish(&self, whose: &Whose, sender: Sender, taken: Taken) -> Result<Stored, PushFailure> {
-        let (tenant, format) = (&whose.tenant, sender.format());
+    async fn finish(&self, ctx: &TenantContext, sender: Sender, taken: Taken) -> Result<Stored, PushFailure> {
+        let (tenant, format) = (&ctx.tenant, sender.format());
         self.metrics.received(tenant, format, taken.received, taken.metadata_bytes);
         taken.discarded.iter().for_each(|(reason, amount)| self.metrics.discarded(tenant, format, reason, *amount));
         if taken.truncated != Amount::default() {
@@ -158,7 +164,7 @@ impl Inner {
         let refused = taken.discarded.iter().map(|(_, amount)| amount.entries).sum();
         let mut stored = None;
         if !taken.batch.streams.is_empty() {
-            self.take_tokens(whose, sender, taken.stored)?;
+            self.take_tokens(ctx, sender, taken.stored)?;
             stored = Some(self.hand_over(tenant, taken.batch, refused).await?);
         }
         match (taken.refusals, taken.blocked) {
@@ -170,8 +176,8 @@ impl Inner {
         }
     }
 
-    fn take_tokens(&self, whose: &Whose, sender: Sender, stored: Amount) -> Result<(), PushFailure> {
-        let Whose { tenant, limits } = whose;
+    fn take_tokens(&self, ctx: &TenantContext, sender: Sender, stored: Amount) -> Result<(), PushFailure> {
+        let TenantContext { tenant, limits } = ctx;
         match self.rates.take(tenant, stored.bytes, limits, self.clock.monotonic()) {
             Ok(fill) => {
                 self.metrics.rate_limiter_fill(tenant, fill);

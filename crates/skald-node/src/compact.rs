@@ -4,7 +4,6 @@ use crate::{Failure, Site, storage};
 use axum::Router;
 use skald_compactor::Compactor;
 use skald_config::StoreUrl;
-use skald_model::seam::Clock;
 use skald_runtime::{Runtime, chain};
 use skald_store::owner::is_of_cluster;
 use skald_store::{CacheSizes, Catalog, DataDir, ObjectStore, StoreError};
@@ -27,7 +26,8 @@ pub async fn compact(runtime: Runtime) -> Result<(), Failure> {
     let part = runtime.readiness().register("store");
     runtime.serve(Router::new(), tonic::service::Routes::default()).await?;
     let (_, store) = storage::bucket(&runtime, &url, &|why| part.not_ready(why)).await?;
-    let open = || SharedCompactor::open(&site, store.clone());
+    let parts = site.catalog_parts();
+    let open = || SharedCompactor::open(&site, store.clone(), parts.clone());
     let mut compactor = storage::patiently(&runtime, &|why| part.not_ready(why), "list", open, StoreError::kind).await?;
     part.ready();
     let task = async move {
@@ -39,45 +39,37 @@ pub async fn compact(runtime: Runtime) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A compactor of a bucket that others fill: every run begins with what is there.
+/// A compactor of a bucket that other processes fill.
 pub struct SharedCompactor {
     compactor: Compactor,
-    store: Arc<dyn ObjectStore>,
-    clock: Arc<dyn Clock>,
-    sizes: CacheSizes,
-    metrics: skald_store::Metrics,
+    catalog: Arc<Catalog>,
 }
 
 impl SharedCompactor {
-    /// Lists the bucket.
+    /// Finds the tables of the bucket. `parts` are from [`Site::catalog_parts`].
     ///
     /// # Errors
     /// When the store does not answer.
-    pub async fn open(site: &Site, store: Arc<dyn ObjectStore>) -> Result<Self, StoreError> {
-        let ((sizes, metrics), clock) = (site.catalog_parts(), site.seams.clock.clone());
-        let (catalog, has_copies) = list(store.clone(), clock.clone(), sizes, metrics.clone()).await?;
-        let compactor = site.compactor(&site.objects(catalog.clone(), None)).over(catalog, has_copies);
-        Ok(SharedCompactor { compactor, store, clock, sizes, metrics })
+    pub async fn open(site: &Site, store: Arc<dyn ObjectStore>, parts: (CacheSizes, skald_store::Metrics)) -> Result<Self, StoreError> {
+        let has_copies = is_of_cluster(store.as_ref()).await?;
+        let (sizes, metrics) = parts;
+        let catalog = Arc::new(Catalog::open_bucket(store, site.seams.clock.clone(), sizes, metrics, None, Vec::new()).await?.shared());
+        let mut compactor = site.compactor(&site.objects(catalog.clone(), None));
+        compactor.expect_copies(has_copies);
+        Ok(SharedCompactor { compactor, catalog })
     }
 
-    /// Merges, indexes and removes what is due, and waits until the interval is over.
+    /// Merges and indexes what is due, waits until the interval is over, and applies retention.
     pub async fn run_once(&mut self) {
         self.compactor.merge_and_index().await;
-        match list(self.store.clone(), self.clock.clone(), self.sizes, self.metrics.clone()).await {
-            Ok((catalog, has_copies)) => self.compactor = self.compactor.over(catalog, has_copies),
-            Err(error) => warn!(error = chain(&error), "cannot list the object store, going on with what was there"),
+        match self.refresh().await {
+            Ok(()) => self.compactor.clean_up().await,
+            Err(error) => warn!(error = chain(&error), "cannot list the object store, retention waits for the next run"),
         }
-        self.compactor.clean_up().await;
     }
-}
 
-/// What is in the bucket, and whether several ingesters fill it with copies.
-async fn list(
-    store: Arc<dyn ObjectStore>,
-    clock: Arc<dyn Clock>,
-    sizes: CacheSizes,
-    metrics: skald_store::Metrics,
-) -> Result<(Arc<Catalog>, bool), StoreError> {
-    let has_copies = is_of_cluster(store.as_ref()).await?;
-    Ok((Arc::new(Catalog::open(store, clock, sizes, metrics).await?.shared()), has_copies))
+    async fn refresh(&mut self) -> Result<(), StoreError> {
+        self.compactor.expect_copies(is_of_cluster(self.catalog.store().as_ref()).await?);
+        self.catalog.refresh().await
+    }
 }

@@ -27,7 +27,7 @@ use skald_querier::Querier;
 use skald_runtime::{Metrics, chain};
 use skald_store::tier::{Tier, TierMetrics, TierSettings};
 use skald_store::upload::{UploadMetrics, UploadParts, UploadSettings, Uploader};
-use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, StoreError};
+use skald_store::{CacheSizes, Catalog, ObjectStore, StoreError};
 use skald_wal::SealedGeneration;
 use std::error::Error;
 use std::sync::Arc;
@@ -69,14 +69,6 @@ impl Objects {
 }
 
 impl Site {
-    /// The objects of the local disk. Blocks a little on it.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    pub fn local_store(&self) -> Result<LocalStore, StoreError> {
-        LocalStore::open(self.seams.disk.clone(), self.seams.spawner.clone(), &self.config.objects_dir())
-    }
-
     /// Queue and cache in front of a remote store, which others fill too where this process is `one_of_many`.
     ///
     /// # Errors

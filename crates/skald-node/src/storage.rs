@@ -16,7 +16,7 @@ use skald_store::probe::{ProbeError, prove_put_if_absent};
 use skald_store::s3::{ConnectError, Credentials, MACHINE_STARTS, S3Store, SINGLE_PUT_MAX};
 use skald_store::tier::Tier;
 use skald_store::upload::settle;
-use skald_store::{Catalog, ObjectStore, Resilient, StoreError};
+use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Resilient, StoreError};
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,29 +26,47 @@ use tracing::{error, info, warn};
 /// Time between attempts to reach a remote store at the start.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// When the bucket is listed again: soon after the start, then now and then.
+/// Pauses between looks for expired listings: short ones after the start, then long ones.
 const REFRESH_FIRST: [Duration; 2] = [Duration::from_secs(120), Duration::from_secs(600)];
 const REFRESH: Duration = Duration::from_secs(3600);
 
-/// Opens the store and lists it. Waits for a remote store as long as it takes, and says so by `part`; ends with an error where waiting is of no use.
+/// Opens the store. Waits for a remote store as long as it takes, and says so through `part`. Permanent errors are returned.
 pub(crate) async fn open(runtime: &Runtime, site: &Site, part: &Part) -> Result<Objects, Failure> {
-    let (store, tier): (Arc<dyn ObjectStore>, _) = match site.config.store_url() {
+    let objects = match site.config.store_url() {
         Some(StoreUrl::S3(url)) => {
-            let tier = remote(runtime, site, &url, part).await?;
-            (Arc::new(tier.clone()), Some(tier))
+            let (tier, parts) = (remote(runtime, site, &url, part).await?, site.catalog_parts());
+            let open = || site.bucket_objects(&tier, parts.clone());
+            let objects = patiently(runtime, &|why| part.not_ready(why), "list", open, StoreError::kind).await?;
+            keep_fresh(runtime, &objects.catalog);
+            objects
         }
-        Some(StoreUrl::File(_)) | None => (Arc::new(site.local_store()?), None),
+        Some(StoreUrl::File(_)) | None => site.local_objects().await?,
     };
-    let (sizes, metrics) = site.catalog_parts();
-    let list = || Catalog::open(store.clone(), site.seams.clock.clone(), sizes, metrics.clone());
-    let catalog =
-        if tier.is_some() { patiently(runtime, &|why| part.not_ready(why), "list", list, StoreError::kind).await? } else { list().await? };
-    let catalog = Arc::new(catalog);
-    if tier.is_some() {
-        keep_fresh(runtime, &catalog, site.disk);
-    }
     part.ready();
-    Ok(site.objects(catalog, tier))
+    Ok(objects)
+}
+
+impl Site {
+    /// The objects on the local disk. Blocks a little on it.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub async fn local_objects(&self) -> Result<Objects, StoreError> {
+        let store = LocalStore::open(self.seams.disk.clone(), self.seams.spawner.clone(), &self.config.objects_dir())?;
+        let (sizes, metrics) = self.catalog_parts();
+        Ok(self.objects(Arc::new(Catalog::open(Arc::new(store), self.seams.clock.clone(), sizes, metrics).await?), None))
+    }
+
+    /// The objects of a bucket that this process owns, and of its upload queue. `parts` are from [`Site::catalog_parts`].
+    ///
+    /// # Errors
+    /// When the store or the disk fails; calling again is safe.
+    pub async fn bucket_objects(&self, tier: &Tier, parts: (CacheSizes, skald_store::Metrics)) -> Result<Objects, StoreError> {
+        settle(tier, None).await?;
+        let ((sizes, metrics), clock) = (parts, self.seams.clock.clone());
+        let catalog = Catalog::open_bucket(Arc::new(tier.clone()), clock, sizes, metrics, Some(self.known_as), tier.queued()).await?;
+        Ok(self.objects(Arc::new(catalog), Some(tier.clone())))
+    }
 }
 
 /// Takes why a part of the process waits.
@@ -85,7 +103,6 @@ async fn remote(runtime: &Runtime, site: &Site, url: &S3Url, part: &Part) -> Res
     let (s3, store) = bucket(runtime, url, &|why| part.not_ready(why)).await?;
     own(runtime, s3, site.disk, part).await?;
     let tier = site.tier(store, false).await?;
-    patiently(runtime, &|why| part.not_ready(why), "compare the upload queue with", || settle(&tier, None), StoreError::kind).await?;
     info!(store = %url, queued = tier.queued().len(), "the object store is there");
     Ok(tier)
 }
@@ -127,17 +144,15 @@ fn said_once(say: impl Fn(String) + Send) -> impl FnMut(&Waiting) + Send {
     }
 }
 
-/// Lists the bucket again and again: whoever owned it before may upload a last time after it was taken for dead.
-fn keep_fresh(runtime: &Runtime, catalog: &Arc<Catalog>, disk: DiskId) {
+/// Picks up the work of compactors, and the last uploads of a previous owner that was taken for dead.
+fn keep_fresh(runtime: &Runtime, catalog: &Arc<Catalog>) {
     let (clock, catalog) = (runtime.seams().clock.clone(), catalog.clone());
     let task = async move {
         let pauses = REFRESH_FIRST.into_iter().chain(std::iter::repeat(REFRESH));
         for pause in pauses {
             clock.sleep(pause).await;
-            match catalog.refresh(disk).await {
-                Ok(0) => {}
-                Ok(objects) => info!(objects, "found objects that another process put"),
-                Err(error) => warn!(error = %chain(&error), "cannot look for objects that another process put, trying again later"),
+            if let Err(error) = catalog.refresh().await {
+                warn!(error = %chain(&error), "cannot look for objects that another process put, trying again later");
             }
         }
     };
@@ -151,7 +166,7 @@ fn host(runtime: &Runtime) -> String {
     if name.is_empty() { "unknown".to_owned() } else { name }
 }
 
-/// Does `work` until it succeeds, or fails in a way that no waiting helps.
+/// Does `work` until it succeeds, or fails permanently.
 pub(crate) async fn patiently<T, E, Fut>(
     runtime: &Runtime,
     say: &Say<'_>,

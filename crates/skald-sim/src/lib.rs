@@ -10,13 +10,13 @@ use skald_config::{ByteSize, Config, Limits, Mode};
 use skald_deletes::Deletes;
 use skald_ingester::Ingester;
 use skald_logql::plan::Rewrites;
-use skald_model::seam::{Connection, CpuPool, Listener, Network, Seams};
+use skald_model::seam::{Clock, Connection, CpuPool, Listener, Network, Seams};
 use skald_model::{Labels, StreamRows, TenantId, Timestamp};
-use skald_node::{Objects, Site};
+use skald_node::{Objects, SharedCompactor, Site};
 use skald_querier::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest};
 use skald_rpc::{Ingester as _, PushBatch, PushError};
 use skald_runtime::Metrics;
-use skald_store::upload::{Uploader, settle};
+use skald_store::upload::Uploader;
 use skald_store::{Catalog, DataDir, ObjectStore, Publisher};
 use skald_testkit::{InlinePool, SeededRandom, SimClock, SimDisk, SimSpawner, rows};
 use std::io;
@@ -99,19 +99,7 @@ impl World {
     /// What a process would print and exit with.
     pub fn start(&self) -> Result<Node, StartError> {
         let spawner = SimSpawner::new();
-        // Each life draws other ids, as a process does.
-        let random = SeededRandom::new(self.seed.wrapping_add(self.lives.fetch_add(1, Ordering::Relaxed) << 32));
-        let seams = Seams {
-            clock: self.clock.clone(),
-            random: Arc::new(random),
-            spawner: spawner.clone(),
-            cpu: self.cpu.clone(),
-            disk: self.disk.clone(),
-            network: Arc::new(NoNetwork),
-        };
-        let data_dir = DataDir::open(seams.disk.as_ref(), Path::new(DATA_DIR), seams.random.as_ref())?;
-        let (config, limits) = (Arc::new(self.config.clone()), Arc::new(self.limits.clone()));
-        let site = Site { config, limits, seams, metrics: Metrics::new("sim"), disk: data_dir.disk_id(), known_as: data_dir.disk_id() };
+        let site = self.site(&spawner, self.disk.clone())?;
         let objects = spawner.run(self.open_objects(&site))?;
         // Pushes that are refused after a failure fail the test.
         let (ingester, found) = site.ingester(&objects, |_| {}, |_| {})?;
@@ -122,20 +110,45 @@ impl World {
         Ok(Node { spawner, ingester, catalog: objects.catalog.clone(), querier, uploader, site, objects })
     }
 
-    async fn open_objects(&self, site: &Site) -> Result<Objects, StartError> {
-        let mut tier = None;
-        if let Some(remote) = &self.remote {
-            let opened = site.tier(remote.clone(), false).await?;
-            settle(&opened, None).await?;
-            tier = Some(opened);
-        }
-        let store: Arc<dyn ObjectStore> = match &tier {
-            Some(tier) => Arc::new(tier.clone()),
-            None => Arc::new(site.local_store()?),
+    /// Starts `skald-compactor` on the remote store with an empty disk, and kills it after `runs` runs, or when it is stuck.
+    ///
+    /// # Panics
+    /// When there is no remote store.
+    pub fn run_compactor(&self, runs: u32) {
+        let (spawner, store) = (SimSpawner::new(), self.remote.clone().expect("there is a remote store"));
+        let site = self.site(&spawner, SimDisk::with_clock(self.clock.clone())).expect("an empty disk works");
+        let work = async {
+            let Ok(mut compactor) = SharedCompactor::open(&site, store, site.catalog_parts()).await else { return };
+            for _ in 0..runs {
+                compactor.run_once().await;
+            }
         };
-        let (sizes, metrics) = site.catalog_parts();
-        let catalog = Arc::new(Catalog::open(store, site.seams.clock.clone(), sizes, metrics).await?);
-        Ok(site.objects(catalog, tier))
+        let stuck = self.clock.sleep(self.config.compactor.compaction_interval * (runs + 1));
+        drop(spawner.run_by(&self.clock, futures::future::select(Box::pin(work), stuck)));
+        spawner.drop_tasks();
+    }
+
+    fn site(&self, spawner: &Arc<SimSpawner>, disk: Arc<SimDisk>) -> Result<Site, StartError> {
+        // Each life draws other ids, as a process does.
+        let random = SeededRandom::new(self.seed.wrapping_add(self.lives.fetch_add(1, Ordering::Relaxed) << 32));
+        let seams = Seams {
+            clock: self.clock.clone(),
+            random: Arc::new(random),
+            spawner: spawner.clone(),
+            cpu: self.cpu.clone(),
+            disk,
+            network: Arc::new(NoNetwork),
+        };
+        let data_dir = DataDir::open(seams.disk.as_ref(), Path::new(DATA_DIR), seams.random.as_ref())?;
+        let (config, limits) = (Arc::new(self.config.clone()), Arc::new(self.limits.clone()));
+        Ok(Site { config, limits, seams, metrics: Metrics::new("sim"), disk: data_dir.disk_id(), known_as: data_dir.disk_id() })
+    }
+
+    async fn open_objects(&self, site: &Site) -> Result<Objects, StartError> {
+        Ok(match &self.remote {
+            Some(remote) => site.bucket_objects(&site.tier(remote.clone(), false).await?, site.catalog_parts()).await?,
+            None => site.local_objects().await?,
+        })
     }
 }
 
@@ -189,6 +202,11 @@ impl Node {
         self.site.compactor(&self.objects)
     }
 
+    /// The text of `/metrics`.
+    pub fn metrics(&self) -> String {
+        self.site.metrics.encode()
+    }
+
     /// What its tenants deleted.
     pub fn deletes(&self) -> &Deletes {
         &self.objects.deletes
@@ -204,6 +222,14 @@ impl Node {
     /// # Errors
     /// As the querier says.
     pub fn query(&self, owner: &str, text: &str) -> Result<Answer, QueryError> {
+        self.spawner.run(self.begin_query(owner, text))
+    }
+
+    /// As [`Node::query`], for a test that does something while the query runs.
+    ///
+    /// # Errors
+    /// As the querier says.
+    pub async fn begin_query(&self, owner: &str, text: &str) -> Result<Answer, QueryError> {
         let is_log = text.trim_start().starts_with('{');
         let request = QueryRequest {
             text: text.to_owned(),
@@ -214,7 +240,7 @@ impl Node {
             limit: 10_000_000,
             forward: true,
         };
-        self.ask(owner, request)
+        self.querier.query(&self.caller(owner), request).await
     }
 
     /// Answers a query. Several owners are joined by `|`.
@@ -242,14 +268,7 @@ impl Node {
     /// # Panics
     /// When the query fails.
     pub fn lines(&self, owner: &str, text: &str) -> Vec<(i64, String)> {
-        let answer = self.query(owner, text).expect("the query is answered");
-        let AnswerData::Entries(entries) = answer.data else { return Vec::new() };
-        let streams = entries.streams();
-        let all = streams.iter().flat_map(|stream| &stream.entries);
-        let mut lines: Vec<(i64, String)> =
-            all.map(|entry| (entry.timestamp.0, String::from_utf8_lossy(&entry.line).into_owned())).collect();
-        lines.sort();
-        lines
+        lines_of(self.query(owner, text).expect("the query is answered"))
     }
 
     /// The sum of a metric query's samples; 0 without any.
@@ -263,6 +282,16 @@ impl Node {
             _ => panic!("'{text}' does not give a vector"),
         }
     }
+}
+
+/// The lines of an answer, oldest first, streams merged.
+pub fn lines_of(answer: Answer) -> Vec<(i64, String)> {
+    let AnswerData::Entries(entries) = answer.data else { return Vec::new() };
+    let streams = entries.streams();
+    let all = streams.iter().flat_map(|stream| &stream.entries);
+    let mut lines: Vec<(i64, String)> = all.map(|entry| (entry.timestamp.0, String::from_utf8_lossy(&entry.line).into_owned())).collect();
+    lines.sort();
+    lines
 }
 
 /// After every entry that tests push.

@@ -84,6 +84,8 @@ async fn lists_whole_folders_in_order(store: &dyn ObjectStore, folder: &str) {
     assert_eq!(names(store, &format!("{folder}/b/")).await, [format!("{folder}/b/x"), format!("{folder}/b/y/z")]);
     assert_eq!(names(store, &format!("{folder}/a/")).await, [""; 0], "an object is no folder");
     assert_eq!(names(store, &format!("{folder}/none/")).await, [""; 0]);
+    assert_eq!(store.folders(&format!("{folder}/")).await.expect("folders"), ["a-b", "b", "ba"]);
+    assert_eq!(store.folders(&format!("{folder}/none/")).await.expect("folders"), [""; 0]);
     let all = names(store, "").await;
     assert!(all.is_sorted() && sorted.iter().all(|name| all.contains(name)));
     let listed = store.list(&format!("{folder}/b/y/")).await.expect("list");

@@ -39,6 +39,10 @@ impl ObjectStore for LateStore {
         self.get("read", name)?.get_ranges(name, ranges).await
     }
 
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        self.get("list", prefix)?.folders(prefix).await
+    }
+
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         self.get("list", prefix)?.list(prefix).await
     }

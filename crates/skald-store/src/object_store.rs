@@ -2,6 +2,7 @@ use crate::{LocalStore, RemoteFailure};
 use async_trait::async_trait;
 use bytes::Bytes;
 use skald_model::{ErrorKind, Timestamp};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 ///
 /// Names are `/`-separated paths of segments that are neither empty nor `.` nor `..`, without control characters, up to 255 bytes a segment and 1024
 /// in all; `~tmp` and `~lock` are no first segments. A backend may refuse a name that is a folder of other objects, or that lies in an object. A put is atomic: a name is either not there or
-/// has all its bytes, and once a put has returned it survives a power cut; so does the object on whose account `put_if_absent` was refused.
+/// has all its bytes, and once a put has returned it survives a power cut; when `put_if_absent` is refused, the existing object is durable too.
 /// Implemented by the local file backend, by S3, and by the fakes; the suite in [`crate::conformance`] runs on all of them.
 #[async_trait]
 pub trait ObjectStore: Send + Sync + 'static {
@@ -35,6 +36,13 @@ pub trait ObjectStore: Send + Sync + 'static {
     /// Names that begin with `prefix` (a whole folder, ending in `/`, or empty for all), with their sizes, sorted by name. No name is looked at later
     /// than one in a folder that comes behind its own: a listing that misses `a/x`, since it was removed, shows what was put into `b/` before that.
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError>;
+    /// Names of the folders directly in `prefix`, sorted. Some servers also list folders that have become empty. A remote store answers this without listing
+    /// the objects inside, so a wrapper must forward the call.
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let listed = self.list(prefix).await?;
+        let folders: BTreeSet<&str> = listed.iter().filter_map(|meta| Some(meta.name.strip_prefix(prefix)?.split_once('/')?.0)).collect();
+        Ok(folders.into_iter().map(str::to_owned).collect())
+    }
     /// Removes a name; no error when it is not there. Once it has returned, the name does not come back after a power cut.
     async fn delete(&self, name: &str) -> Result<(), StoreError>;
     /// Removes several names, as [`ObjectStore::delete`] does. On an error some may be gone; calling again is safe.

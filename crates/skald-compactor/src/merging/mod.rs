@@ -35,6 +35,7 @@ pub(crate) enum Failure {
 impl Compactor {
     /// Merges what is due, the newest tables first, until nothing is left or `time` is over. What fails is tried again at the next run.
     pub async fn merge_objects(&self, time: Duration) {
+        self.catalog.list_more().await;
         if self.is_short_of_space() {
             return;
         }

@@ -121,8 +121,8 @@ impl Querier {
         &self.inner.metrics
     }
 
-    pub(crate) fn missed_in_queues(&self) -> u64 {
-        self.inner.catalog.missed_in_queues()
+    pub(crate) fn misses(&self) -> u64 {
+        self.inner.catalog.misses()
     }
 
     /// Reads for a caller, within what its request may hold.

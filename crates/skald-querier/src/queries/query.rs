@@ -35,10 +35,10 @@ impl Querier {
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
             let queue_time = self.monotonic() - started;
-            let missed = self.missed_in_queues();
+            let missed = self.misses();
             let mut answer = self.answer(caller, &text, &params).await?;
-            if answer.stats.unreadable > 0 && self.missed_in_queues() > missed {
-                // An ingester died, or let go of an object, between two calls: by now others answer for it, or the store does.
+            if answer.stats.unreadable > 0 && self.misses() > missed {
+                // An object was merged or uploaded meanwhile, or its ingester died. Its entries are elsewhere now.
                 answer = self.answer(caller, &text, &params).await?;
             }
             answer.cut_series(caller.limits().max_query_series);

@@ -42,6 +42,8 @@ struct State {
     taken: BTreeSet<u64>,
     /// Who does not hear whom.
     cuts: BTreeSet<(String, String)>,
+    /// Extra time that messages to an address take.
+    delays: BTreeMap<String, Duration>,
     /// How many of a hundred requests, and of answers, are lost.
     lost: u64,
     /// How many of a hundred requests come twice.
@@ -98,20 +100,26 @@ impl Links {
         (state.lost, state.repeated, state.slow) = (lost, repeated, slow);
     }
 
+    /// Messages to this address take `by` longer.
+    pub fn delay(&self, to: &str, by: Duration) {
+        self.state.lock().delays.insert(to.to_owned(), by);
+    }
+
     /// Everything arrives, soon.
     pub fn heal(&self) {
         self.state.lock().cuts.clear();
+        self.state.lock().delays.clear();
         self.disturb(0, 0, Duration::from_millis(2));
     }
 
     /// Takes a message from one to the other; whether it arrives.
     async fn carry(&self, from: &str, to: &str) -> bool {
-        let (is_lost, slow) = {
+        let (is_lost, slow, delay) = {
             let state = self.state.lock();
             let is_cut = state.cuts.contains(&(from.to_owned(), to.to_owned()));
-            (is_cut || self.random.below(100) < state.lost, state.slow)
+            (is_cut || self.random.below(100) < state.lost, state.slow, state.delays.get(to).copied().unwrap_or_default())
         };
-        self.clock.sleep(slow.mul_f64(self.random.below(1000) as f64 / 1000.0)).await;
+        self.clock.sleep(delay + slow.mul_f64(self.random.below(1000) as f64 / 1000.0)).await;
         !is_lost
     }
 

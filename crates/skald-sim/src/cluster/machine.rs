@@ -89,8 +89,8 @@ pub struct Machine {
     pub(super) wall: Arc<Skewed>,
     etcd: Etcd,
     role: Role,
-    /// Whether a process finds others at the address of the one before it.
-    keeps_address: bool,
+    /// Without one, each process gets any free address.
+    fixed_address: Mutex<Option<String>>,
     disk: Mutex<Arc<SimDisk>>,
     copy: Mutex<Option<Arc<SimDisk>>>,
     /// Bytes that others leave free on a disk that is full.
@@ -125,10 +125,11 @@ struct Front {
 
 impl Machine {
     pub(super) fn new(cluster: Cluster, name: &str, zone: &str, role: Role, disk: Arc<SimDisk>, wall: Arc<Skewed>) -> Arc<Self> {
-        let (name, zone, keeps_address) = (name.to_owned(), Mutex::new(zone.to_owned()), cluster.random.below(2) == 0);
+        let fixed_address = Mutex::new((cluster.random.below(2) == 0).then(|| format!("{name}:9095")));
+        let (name, zone) = (name.to_owned(), Mutex::new(zone.to_owned()));
         let (etcd, disk) = (Etcd::new(cluster.records.clone()), Mutex::new(disk));
         let (copy, free, running) = Default::default();
-        Arc::new(Machine { name, zone, cluster, wall, etcd, role, keeps_address, disk, copy, free, running })
+        Arc::new(Machine { name, zone, cluster, wall, etcd, role, fixed_address, disk, copy, free, running })
     }
 
     pub fn zone(&self) -> String {
@@ -138,6 +139,11 @@ impl Machine {
     /// Is in another zone from the next start on.
     pub fn move_to(&self, zone: &str) {
         *self.zone.lock() = zone.to_owned();
+    }
+
+    /// Listens on this address from the next start on.
+    pub fn set_address(&self, address: &str) {
+        *self.fixed_address.lock() = Some(address.to_owned());
     }
 
     pub(super) fn disk(&self) -> Arc<SimDisk> {
@@ -178,7 +184,7 @@ impl Machine {
         let process = SimProcess::new(self.cluster.spawner.clone());
         let (stop, told) = watch::channel(Stop::No);
         let (ends, ended) = oneshot::channel();
-        let address = if self.keeps_address { format!("{}:9095", self.name) } else { self.cluster.links.free_address() };
+        let address = self.fixed_address.lock().clone().unwrap_or_else(|| self.cluster.links.free_address());
         let front = Arc::new(Mutex::default());
         let life = Life { machine: self.clone(), process: process.clone(), address: address.clone(), told };
         let (machine, shown) = (self.clone(), front.clone());
@@ -343,7 +349,7 @@ impl Life {
             }
             Role::Compactor => {
                 let mut compactor = loop {
-                    match SharedCompactor::open(&site, cluster.bucket.clone()).await {
+                    match SharedCompactor::open(&site, cluster.bucket.clone(), site.catalog_parts()).await {
                         Ok(compactor) => break compactor,
                         Err(_) => cluster.sleep(Duration::from_secs(5)).await,
                     }

@@ -88,23 +88,34 @@ impl Ledger {
         while !self.is_over() {
             let (entries, sent) = (self.draw(), self.cluster.clock.monotonic());
             let app = ["a", "b", "c", "d"][self.cluster.random.below(4) as usize];
-            let borrowed: Vec<(i64, &str)> = entries.iter().map(|(at, line)| (*at, line.as_str())).collect();
-            let stream = StreamRows::new(labels(&[("app", app)]), rows(&borrowed));
             while !self.is_over() {
                 let front = &fronts[self.cluster.random.below(fronts.len() as u64) as usize];
-                match front.push(vec![stream.clone()]).await {
-                    Ok(durability) => {
-                        self.note(&format!("client {client}: {} on {} disks", entries[0].1, durability.synced));
-                        let acknowledged = Acknowledged { sent, at: self.cluster.clock.monotonic() };
-                        self.state.lock().acknowledged.extend(entries.into_iter().map(|entry| (entry, acknowledged)));
-                        break;
-                    }
-                    Err(error) => self.note(&format!("client {client}: {} refused: {error}", entries[0].1)),
+                if self.push(client, front, app, &entries, sent).await {
+                    break;
                 }
                 self.cluster.sleep(Duration::from_millis(500)).await;
             }
             self.cluster.sleep(Duration::from_millis(self.cluster.random.below(5000))).await;
         }
+    }
+
+    /// Tries once to push new entries. Returns whether they were acknowledged.
+    pub async fn push_once(&self, front: &Machine) -> bool {
+        self.push(0, front, "a", &self.draw(), self.cluster.clock.monotonic()).await
+    }
+
+    async fn push(&self, client: usize, front: &Machine, app: &str, entries: &[Entry], sent: Duration) -> bool {
+        let borrowed: Vec<(i64, &str)> = entries.iter().map(|(at, line)| (*at, line.as_str())).collect();
+        let pushed = front.push(vec![StreamRows::new(labels(&[("app", app)]), rows(&borrowed))]).await;
+        match &pushed {
+            Ok(durability) => {
+                self.note(&format!("client {client}: {} on {} disks", entries[0].1, durability.synced));
+                let acknowledged = Acknowledged { sent, at: self.cluster.clock.monotonic() };
+                self.state.lock().acknowledged.extend(entries.iter().map(|entry| (entry.clone(), acknowledged)));
+            }
+            Err(error) => self.note(&format!("client {client}: {} refused: {error}", entries[0].1)),
+        }
+        pushed.is_ok()
     }
 
     pub async fn ask_until_over(self: Arc<Self>, reader: usize, fronts: Vec<Arc<Machine>>) {
@@ -144,7 +155,7 @@ impl Ledger {
     }
 
     /// Every answer has all that was acknowledged before it was asked for, each entry once, or says that it may not. How many there are, if it is whole.
-    async fn ask(&self, who: &str, front: &Machine) -> Option<usize> {
+    pub async fn ask(&self, who: &str, front: &Machine) -> Option<usize> {
         let before: BTreeSet<Entry> = self.state.lock().acknowledged.keys().cloned().collect();
         let answer = self.answer(who, front, SELECTOR.to_owned(), Timestamp(0), Some(Duration::from_secs(1 << 30))).await?;
         let found = lines(&answer);

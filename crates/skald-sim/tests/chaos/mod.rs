@@ -4,6 +4,7 @@ mod follower;
 mod last_copy;
 mod ledger;
 mod plan;
+mod scenarios;
 
 use futures::future::join_all;
 use ledger::Ledger;

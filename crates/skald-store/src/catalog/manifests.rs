@@ -1,11 +1,11 @@
 //! Manifests of tables: read when a table is first needed.
 
-use super::slot::{ManifestState, Slot, stored_files};
+use super::slot::{Listed, ManifestState, Slot};
 use super::swap::covers;
 use super::{Catalog, DataObject, Table};
 use crate::chain::chain;
-use crate::manifest::{self, Content, LISTINGS_MAX, LoadError, Manifest, NamedFile};
-use crate::{ObjectName, StoreError, TableId, TableIndex};
+use crate::manifest::{self, Content, LISTINGS_MAX, Listing, LoadError, Manifest, NamedFile};
+use crate::{ManifestName, ObjectName, StoreError, TableId, TableIndex};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,14 @@ use tracing::warn;
 pub(super) const LOADS_MAX: usize = 16;
 /// Time before a manifest that could not be read is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
+
+/// The newest manifest of a table.
+enum Newest {
+    /// The one that the table already follows.
+    Unchanged,
+    /// `None` if the table has no manifest.
+    Read(Option<Box<Manifest>>),
+}
 
 impl Catalog {
     /// The table, with its newest manifest read. `None` when it has nothing.
@@ -32,66 +40,87 @@ impl Catalog {
         slot.needs_reading(self.clock.monotonic(), RETRY_PAUSE)
     }
 
-    /// Reads the newest manifest of a table, unless it is known or failed a short time ago. Of several that want it one reads, the others wait.
+    /// Reads the newest manifest of a table, unless it is known or failed a short time ago.
     pub(super) async fn read_manifest(&self, id: &TableId) {
-        let Some(turn) = self.turn_to_read(id) else { return };
+        self.load_if(id, |slot| self.needs_reading(slot)).await;
+    }
+
+    /// Brings a table up to date in one step, if it is due. One caller loads it, the others wait.
+    pub(super) async fn load_if(&self, id: &TableId, is_due: impl Fn(&Slot) -> bool) {
+        let turn_if_due = || self.with_slot(id, |slot| is_due(slot).then(|| slot.turn.clone())).flatten();
+        let Some(turn) = turn_if_due() else { return };
         let _turn = turn.lock().await;
-        if self.turn_to_read(id).is_none() {
+        if turn_if_due().is_none() {
             return;
         }
         let _place = self.loads.acquire().await;
-        match self.load(id).await {
-            Ok(manifest) => {
-                self.metrics.manifests_read.inc();
-                self.follow(id, manifest.as_ref());
-            }
-            Err(error) => {
-                self.metrics.manifest_failures.inc();
-                warn!(table = %id, error = chain(&error), "cannot read the manifest of a table, its merged objects are missing from answers");
-                self.change_slot(id, |slot| {
+        let (retired, mut listing) = (self.retired_names(id), None);
+        let newest = self.load(id, &mut listing).await;
+        if let Err(error) = &newest {
+            self.metrics.manifest_failures.inc();
+            warn!(table = %id, error = chain(error), "cannot read the manifest of a table, entries may be missing from answers");
+        }
+        let gone = self.change_slot(id, |slot| {
+            // A refresh that gets no listing leaves a working table as it is.
+            let is_usable = listing.is_none() && slot.knows_manifest() && slot.listed != Listed::Outdated;
+            let mut gone = listing.map(|listing| self.take_listing(slot, listing, &retired)).unwrap_or_default();
+            match newest {
+                Ok(Newest::Unchanged) => {}
+                Ok(Newest::Read(manifest)) => {
+                    self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
+                    gone.extend(self.follow_in(slot, manifest.as_deref(), |name, size| self.count_in(name, size)));
+                }
+                Err(_) if is_usable => {}
+                Err(error) => {
                     slot.manifest = ManifestState::Failed(self.clock.monotonic());
                     Arc::make_mut(&mut slot.table).problem = Some(Arc::new(error));
-                });
+                }
             }
-        }
+            gone
+        });
+        self.count_out(&gone);
     }
 
-    fn turn_to_read(&self, id: &TableId) -> Option<Arc<tokio::sync::Mutex<()>>> {
-        let live = self.live.read();
-        let slot = live.get(&id.tenant)?.get(&id.day)?;
-        self.needs_reading(slot).then(|| slot.turn.clone())
-    }
-
-    /// The newest manifest: the one that is remembered, else that of a new listing.
-    async fn load(&self, id: &TableId) -> Result<Option<Manifest>, LoadError> {
-        let mut newest = {
-            let live = self.live.read();
-            let slot = live.get(&id.tenant).and_then(|days| days.get(&id.day));
-            slot.and_then(|slot| slot.files.manifests.last_key_value().map(|(number, size)| (*number, *size)))
+    /// Finds the newest manifest. If that takes a listing, it is left in `listing`, even when the manifest cannot be read.
+    async fn load(&self, id: &TableId, listing: &mut Option<Listing>) -> Result<Newest, LoadError> {
+        let state = |slot: &Slot| {
+            (slot.table.manifest, slot.knows_manifest(), slot.files.manifests.last_key_value().map(|(number, size)| (*number, *size)))
         };
+        let (followed, is_known, remembered) = self.with_slot(id, state).unwrap_or_default();
+        // In a bucket, others may have published since.
+        let mut newest = remembered.filter(|_| self.own_disks.is_none());
         for _ in 0..LISTINGS_MAX {
             if newest.is_none() {
-                let files = stored_files(&manifest::list_table(self.store.as_ref(), id).await?);
-                newest = files.manifests.last_key_value().map(|(number, size)| (*number, *size));
-                self.change_slot(id, |slot| slot.files = files);
+                let listed = manifest::list_table(self.store.as_ref(), id).await?;
+                let found = listed.manifests.last_key_value().map(|(number, meta)| (*number, meta.size));
+                // A listing that lags behind must not take the table back to an older manifest.
+                if found.map_or(0, |(number, _)| number) < followed && self.has_manifest(id, followed).await? {
+                    continue;
+                }
+                (newest, *listing) = (found, Some(listed));
             }
-            let Some((number, size)) = newest.take() else { return Ok(None) };
+            let Some((number, size)) = newest.take() else { return Ok(Newest::Read(None)) };
+            if is_known && number == followed && remembered == Some((number, size)) {
+                return Ok(Newest::Unchanged);
+            }
             match manifest::read_manifest(self.store.as_ref(), id, number, size).await {
                 Err(LoadError::Read { source: StoreError::NotFound(_), .. }) => {}
-                read => return read.map(Some),
+                read => return read.map(|manifest| Newest::Read(Some(Box::new(manifest)))),
             }
         }
         Err(LoadError::Vanishing(id.clone()))
     }
 
-    /// Makes live what a manifest says, in one step. Incoming objects are those of the start and of this process's own flushes: a listing would show also
-    /// what it has let go of.
-    fn follow(&self, id: &TableId, manifest: Option<&Manifest>) {
-        let gone = self.change_slot(id, |slot| self.follow_in(slot, manifest, |name, size| self.count_in(name, size)));
-        self.count_out(&gone);
+    async fn has_manifest(&self, id: &TableId, number: u64) -> Result<bool, LoadError> {
+        let path = ManifestName { table: id.clone(), number }.to_string();
+        match self.store.get_range(&path, 0..1).await {
+            Ok(_) => Ok(true),
+            Err(StoreError::NotFound(_)) => Ok(false),
+            Err(source) => Err(LoadError::Read { path, source }),
+        }
     }
 
-    /// The objects that are no longer live then. `object` gives one that only the manifest names.
+    /// Applies a manifest, and returns the objects that are no longer live. `object` makes one that only the manifest names.
     pub(super) fn follow_in(
         &self,
         slot: &mut Slot,
@@ -112,7 +141,7 @@ impl Catalog {
         table.objects.retain(|object| {
             let is_named = missing.remove(object.path.as_str());
             object.set_named(is_named);
-            let is_live = is_named || !absorbed.contains(object.path.as_str());
+            let is_live = is_named || (object.name.is_incoming() && !absorbed.contains(object.path.as_str()));
             if !is_live {
                 gone.push(object.clone());
             }

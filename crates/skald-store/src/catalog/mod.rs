@@ -1,5 +1,6 @@
 //! Which data objects are live, and their footers.
 
+mod bucket;
 mod flushed;
 mod manifests;
 mod merge;
@@ -8,7 +9,6 @@ mod object;
 mod publish;
 mod read;
 mod reading;
-mod refresh;
 mod removal;
 mod slot;
 mod swap;
@@ -53,9 +53,10 @@ const READERS_ELSEWHERE: Duration = Duration::from_secs(300);
 /// Names tried for an object whose first name another object has.
 const ATTEMPTS_MAX: u32 = 16;
 
-/// The live data objects of this process: listed at start, then kept true by its own flushes, publications and removals.
+/// The live data objects that this process knows: from listings and manifests, and from its own flushes, publications and removals.
 ///
-/// The listing at start reads nothing. The newest manifest of a table is read when the table is first asked for.
+/// [`Catalog::open`] is for a store that nobody else changes, [`Catalog::open_bucket`] for one that others may change, and [`Catalog::reading`] for the
+/// queriers of a cluster. All read the newest manifest of a table when the table is first needed.
 pub struct Catalog {
     store: Arc<dyn ObjectStore>,
     clock: Arc<dyn Clock>,
@@ -73,10 +74,13 @@ pub struct Catalog {
     pages: Cache<(u64, u32), FilterPage, PageWeight>,
     next_id: AtomicU64,
     removals: AtomicU64,
+    misses: AtomicU64,
     metrics: Metrics,
     /// Whether other processes read the store.
     is_shared: bool,
-    /// Where others write.
+    /// Set by [`Catalog::open_bucket`]: the disks whose objects this process uploads.
+    own_disks: Option<HashSet<DiskId>>,
+    /// Set by [`Catalog::reading`].
     reading: Option<Reading>,
 }
 
@@ -123,7 +127,7 @@ impl PublishError {
 }
 
 impl Catalog {
-    /// Lists the store, and reads nothing. Files whose names are not ours are left alone and logged.
+    /// Lists the whole store, and reads nothing. Files whose names are not ours are left alone and logged.
     ///
     /// # Errors
     /// When the store cannot be listed.
@@ -139,9 +143,6 @@ impl Catalog {
                 Err(_) => warn!(name = meta.name, "left alone a file that is neither data object, index file nor manifest"),
             };
         }
-        // A process may open one catalogue after the other.
-        catalog.metrics.objects.set(0);
-        catalog.metrics.bytes.set(0);
         let mut live = catalog.live.write();
         for (id, listing) in tables {
             let slot = Slot::listed(id.clone(), listing, |name, size| Arc::new(DataObject::new(catalog.next_id(), name, size)));
@@ -170,6 +171,8 @@ impl Catalog {
             removals: AtomicU64::new(0),
             metrics,
             is_shared: false,
+            misses: AtomicU64::new(0),
+            own_disks: None,
             reading: None,
         }
     }
@@ -225,7 +228,7 @@ impl Catalog {
         self.change_slot(id, |slot| change(Arc::make_mut(&mut slot.table)))
     }
 
-    /// Changes what is known of a table. One of which nothing is left is forgotten.
+    /// Changes what is known of a table. Removes empty tables.
     fn change_slot<T>(&self, id: &TableId, change: impl FnOnce(&mut Slot) -> T) -> T {
         let mut live = self.live.write();
         let days = live.entry(id.tenant.clone()).or_default();
@@ -333,14 +336,17 @@ impl Catalog {
         self.live.read().keys().cloned().collect()
     }
 
-    /// Highest generation that any object of a disk was flushed from.
+    /// The generation after which a disk continues, so that it reuses no number even if it was restored from a backup.
+    ///
+    /// Finding the highest number in a bucket would mean listing all of it. There, every start skips ahead to the current time in milliseconds instead.
     pub fn last_generation(&self, disk: DiskId) -> Option<Generation> {
         let live = self.live.read();
         let slots = live.values().flat_map(BTreeMap::values);
         let absorbed = slots.clone().flat_map(|slot| &slot.files.others).filter_map(|name| name.parse::<ObjectName>().ok());
         let absorbed = absorbed.filter_map(|name| name.last_generation(disk)).max();
         let objects = slots.flat_map(|slot| &slot.table.objects);
-        objects.filter_map(|object| object.name.last_generation(disk)).max().max(absorbed)
+        let by_clock = self.own_disks.is_some().then(|| Generation((self.clock.now().0 / 1_000_000).max(0) as u64));
+        objects.filter_map(|object| object.name.last_generation(disk)).max().max(absorbed).max(by_clock)
     }
 
     /// Days of a tenant that have live objects, oldest first, with the bytes of these. Where a manifest was not read yet it may turn out that there are none.

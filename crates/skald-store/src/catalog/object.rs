@@ -3,7 +3,7 @@ use crate::{ObjectName, StoreError};
 use skald_block::{Footer, FormatError};
 use skald_model::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 use std::time::Duration;
 
 /// A live data object.
@@ -19,6 +19,8 @@ pub struct DataObject {
     named: AtomicBool,
     /// Whether its ingester has it, and the store may not.
     pub(super) is_queued: AtomicBool,
+    /// Completed once a read found its file gone.
+    pub(super) gone: Once,
     rows: OnceLock<RowSummary>,
     /// When this process uploaded it, by the monotonic clock.
     pub(super) stored_at: OnceLock<Duration>,
@@ -35,6 +37,7 @@ impl DataObject {
             size,
             named: AtomicBool::new(false),
             is_queued: AtomicBool::new(false),
+            gone: Once::new(),
             rows: OnceLock::new(),
             stored_at: OnceLock::new(),
             is_unreadable: AtomicBool::new(false),

@@ -1,6 +1,7 @@
 //! Footers, filter pages and other parts of live objects.
 
 use super::{Catalog, DataObject, OpenObject, ReadError};
+use crate::StoreError;
 use bytes::Bytes;
 use quick_cache::Weighter;
 use skald_block::{FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
@@ -165,7 +166,7 @@ impl Catalog {
         }
         self.store.note_size(&object.path, object.size);
         let read = self.store.get_range(&object.path, range).await;
-        read.map_err(|source| ReadError::Store { path: object.path.clone(), source: Arc::new(source) })
+        read.map_err(|source| self.read_failed(object, source))
     }
 
     /// Several ranges of an object's bytes at once.
@@ -178,7 +179,14 @@ impl Catalog {
         }
         self.store.note_size(&object.path, object.size);
         let read = self.store.get_ranges(&object.path, ranges).await;
-        read.map_err(|source| ReadError::Store { path: object.path.clone(), source: Arc::new(source) })
+        read.map_err(|source| self.read_failed(object, source))
+    }
+
+    fn read_failed(&self, object: &DataObject, source: StoreError) -> ReadError {
+        if matches!(source, StoreError::NotFound(_)) {
+            self.note_gone(object);
+        }
+        ReadError::Store { path: object.path.clone(), source: Arc::new(source) }
     }
 
     /// As [`Catalog::read_ranges`]; once more where the bytes may be those of a copy and `are_whole` finds them damaged.

@@ -2,12 +2,12 @@
 //!
 //! Ingesters tell each reader of the objects that they flushed lately. So a listing serves for a while, as long as what they tell reaches back to its beginning.
 
-use super::slot::{ManifestState, Slot};
+use super::slot::Slot;
 use super::swap::covers;
 use super::{CacheSizes, Catalog, DataObject, Metrics, ReadError, Table};
 use crate::chain::chain;
 use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
-use crate::{ObjectName, ObjectStore, StoreError, TableFile, TableId};
+use crate::{ObjectName, ObjectStore, StoreError, TableId};
 use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
@@ -16,7 +16,7 @@ use skald_model::{Day, TenantId, TimeRange, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tracing::{debug, warn};
@@ -27,7 +27,7 @@ const SERVES: Duration = Duration::from_secs(3600);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Listings that are remembered.
 const LISTINGS_MAX: usize = 100_000;
-/// Most days that are listed one by one; of more, all of the tenant's are listed at once.
+/// Most days that are listed one by one; for more, the tenant's folder says which of them exist.
 const DAYS_MAX: usize = 31;
 
 /// Reads parts of an object that waits on its ingester's disk. [`StoreError::NotFound`] when it no longer does.
@@ -50,9 +50,7 @@ impl Told {
 /// How a catalogue reads what others write.
 pub(super) struct Reading {
     queued: ReadQueued,
-    /// Reads from ingesters that gave nothing.
-    missed: AtomicU64,
-    listings: Mutex<HashMap<Scope, Arc<AsyncMutex<Listed>>>>,
+    listings: Mutex<HashMap<Scope, Arc<AsyncMutex<LastListing>>>>,
 }
 
 /// What one listing is of.
@@ -64,7 +62,7 @@ enum Scope {
 
 /// The last listing, by the monotonic clock.
 #[derive(Default)]
-struct Listed {
+struct LastListing {
     /// When it began.
     began: Option<Duration>,
     failed: Option<(Duration, Arc<LoadError>)>,
@@ -73,18 +71,13 @@ struct Listed {
 impl Catalog {
     /// A catalogue of what other processes write. Nothing is listed before it is asked for; [`Catalog::tables_beside`] is what readers ask.
     pub fn reading(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, queued: ReadQueued) -> Self {
-        let reading = Reading { queued, missed: AtomicU64::new(0), listings: Mutex::default() };
+        let reading = Reading { queued, listings: Mutex::default() };
         Catalog { reading: Some(reading), ..Catalog::empty(store, clock, sizes, metrics) }
     }
 
     /// Whether readers have to hand in what ingesters told.
     pub fn needs_telling(&self) -> bool {
         self.reading.is_some()
-    }
-
-    /// How often an ingester did not have what it told of, or was gone. Who lacks something then may find it elsewhere by asking all of them again.
-    pub fn missed_in_queues(&self) -> u64 {
-        self.reading.as_ref().map_or(0, |reading| reading.missed.load(Ordering::Relaxed))
     }
 
     /// As [`Catalog::tables`], together with the objects of which ingesters told before this is called.
@@ -100,10 +93,7 @@ impl Catalog {
         for object in told.objects.iter().filter(|(name, ..)| name.table.tenant == *tenant) {
             by_day.entry(object.0.table.day).or_default().push(object);
         }
-        let known: Vec<Day> = {
-            let live = self.live.read();
-            live.get(tenant).into_iter().flat_map(|days| days.range(first..=last)).map(|(day, _)| *day).collect()
-        };
+        let known = self.known_days(tenant, first, last);
         let mut days: Vec<Day> = known.into_iter().chain(by_day.keys().copied()).chain(problems.keys().copied()).collect();
         days.retain(|day| (first..=last).contains(day));
         days.sort_unstable();
@@ -131,16 +121,18 @@ impl Catalog {
         last: Day,
         oldest: Duration,
     ) -> BTreeMap<Day, Arc<LoadError>> {
-        let days = || (first.0..=last.0).map(Day);
-        if days().nth(DAYS_MAX).is_some() {
-            let failed = self.list_once(reading, Scope::Tenant(tenant.clone()), oldest).await;
-            return failed.into_iter().map(|problem| (last, problem)).collect();
+        let mut days: Vec<Day> = (first.0..=last.0).map(Day).take(DAYS_MAX + 1).collect();
+        if days.len() > DAYS_MAX {
+            if let Some(problem) = self.list_once(reading, Scope::Tenant(tenant.clone()), oldest).await {
+                return BTreeMap::from([(last, problem)]);
+            }
+            days = self.known_days(tenant, first, last);
         }
         let list = |day| async move {
             let id = TableId { tenant: tenant.clone(), day };
             Some((day, self.list_once(reading, Scope::Day(id), oldest).await?))
         };
-        join_all(days().map(list)).await.into_iter().flatten().collect()
+        join_all(days.into_iter().map(list)).await.into_iter().flatten().collect()
     }
 
     /// Lists a scope, unless that was done since `oldest` or failed a moment ago. Of several who want it one lists, the others wait.
@@ -154,7 +146,8 @@ impl Catalog {
             listings.entry(scope.clone()).or_default().clone()
         };
         let mut listed = listed.lock().await;
-        if listed.began.is_some_and(|began| began >= oldest) {
+        let is_outdated = matches!(&scope, Scope::Day(id) if self.with_slot(id, Slot::needs_listing) == Some(true));
+        if !is_outdated && listed.began.is_some_and(|began| began >= oldest) {
             return None;
         }
         let now = self.clock.monotonic();
@@ -169,7 +162,7 @@ impl Catalog {
         };
         match done {
             Ok(()) => {
-                *listed = Listed { began: Some(now), failed: None };
+                *listed = LastListing { began: Some(now), failed: None };
                 None
             }
             Err(error) => {
@@ -189,23 +182,14 @@ impl Catalog {
         Ok(())
     }
 
-    /// Lists all tables of a tenant, and reads each by itself then.
+    /// Finds the days of a tenant that have a table.
     async fn list_tenant(&self, tenant: &TenantId) -> Result<(), LoadError> {
-        let listed = self.store.list(&format!("{tenant}/")).await;
         let failed = |source| LoadError::List { table: TableId { tenant: tenant.clone(), day: Day(0) }, source };
-        let files = listed.map_err(failed)?.into_iter().filter_map(|meta| meta.name.parse::<TableFile>().ok());
-        let found: HashSet<TableId> = files.map(|file| file.table().clone()).collect();
-        let known = self.live.read().get(tenant).into_iter().flat_map(BTreeMap::keys).copied().collect::<Vec<Day>>();
-        for day in known {
-            let id = TableId { tenant: tenant.clone(), day };
-            if !found.contains(&id) {
-                self.install(&id, Listing::default(), None);
-            }
-        }
-        for read in join_all(found.iter().map(|id| self.list_table(id))).await {
-            read?;
-        }
-        Ok(())
+        self.find_days(tenant).await.map_err(failed)
+    }
+
+    fn known_days(&self, tenant: &TenantId, first: Day, last: Day) -> Vec<Day> {
+        self.live.read().get(tenant).into_iter().flat_map(|days| days.range(first..=last)).map(|(day, _)| *day).collect()
     }
 
     /// From now on a table is what was listed. Objects that were known stay the same ones, for the caches.
@@ -238,8 +222,7 @@ impl Catalog {
             let mut beside = Vec::new();
             for (name, size, is_stored) in told {
                 let path = name.to_string();
-                let is_absorbed = matches!(&slot.manifest, ManifestState::Known(current) if current.absorbed.contains(&path));
-                if live.contains(path.as_str()) || is_absorbed {
+                if live.contains(path.as_str()) || slot.absorbs(&path) {
                     continue;
                 }
                 let known = slot.told.get(&path).cloned();
@@ -270,7 +253,7 @@ impl Catalog {
         let reading = self.reading.as_ref().filter(|_| object.is_queued.load(Ordering::Relaxed))?;
         let read = (reading.queued)(object.path.clone(), ranges.to_vec()).await;
         if read.is_err() {
-            reading.missed.fetch_add(1, Ordering::Relaxed);
+            self.misses.fetch_add(1, Ordering::Release);
         }
         match read {
             // It was uploaded meanwhile.

@@ -1,6 +1,6 @@
 //! Taking tables away, and files that nobody needs any more.
 
-use super::slot::{ManifestState, Slot, stored_files};
+use super::slot::{Listed, ManifestState, Slot, stored_files};
 use super::{Catalog, DataObject, Publisher, TableError};
 use crate::manifest::{self, Content, GRACE, LoadError, Manifest};
 use crate::{ManifestName, StoreError, TableId};
@@ -32,6 +32,9 @@ impl Catalog {
         let turn = {
             let live = self.live.read();
             let Some(slot) = live.get(tenant).and_then(|days| days.get(&day)) else { return Ok(0) };
+            if slot.listed == Listed::Never {
+                return Err(TableError::Unknown(id));
+            }
             slot.turn.clone()
         };
         let _turn = turn.lock().await;
@@ -119,7 +122,7 @@ impl Catalog {
     }
 
     /// Names of a table's objects that [`Catalog::sweep`] will delete.
-    fn retired_names(&self, id: &TableId) -> HashSet<String> {
+    pub(super) fn retired_names(&self, id: &TableId) -> HashSet<String> {
         let retired = self.retired.lock();
         retired.iter().filter(|retired| retired.object.name.table == *id).map(|retired| retired.object.path.clone()).collect()
     }
@@ -161,7 +164,7 @@ impl Catalog {
             };
             is_odd || slot.files.manifests.len() > 1
         };
-        let untidy = slots.filter(is_untidy);
+        let untidy = slots.filter(|slot| slot.listed != Listed::Never).filter(is_untidy);
         untidy.map(|slot| slot.table.id.clone()).collect()
     }
 
@@ -186,6 +189,15 @@ impl Catalog {
             kept.push(manifest::read_manifest(self.store.as_ref(), id, number, size).await?);
         }
         if !self.change_slot(id, |slot| matches!(slot.manifest, ManifestState::Known(_))) {
+            return Ok(0);
+        }
+        if self.change_slot(id, |slot| slot.table.manifest) != kept.last().map_or(0, |newest| newest.number) {
+            // Another process has published. Following its manifest with our own idea of the objects would undo its work.
+            self.invalidate(id);
+            return Ok(0);
+        }
+        if kept.is_empty() && !listing.incoming.is_empty() {
+            // Without a manifest to succeed, nothing would stop a sleeping publisher from naming deleted files.
             return Ok(0);
         }
         // Other processes may work for so long by what they listed before.

@@ -16,11 +16,23 @@ pub(super) struct Slot {
     /// What readers get.
     pub(super) table: Arc<Table>,
     pub(super) manifest: ManifestState,
+    pub(super) listed: Listed,
     pub(super) files: StoredFiles,
     /// Objects that are no part of a listing yet, by name: ingesters told of them.
     pub(super) told: HashMap<String, Arc<DataObject>>,
     /// Held by the one who reads or publishes its manifest.
     pub(super) turn: Arc<AsyncMutex<()>>,
+}
+
+/// How current the listing of a table is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listed {
+    /// Only the name of its folder is known.
+    Never,
+    /// A refresh skips it until this time of the monotonic clock.
+    Until(Duration),
+    /// It must be listed before its next use.
+    Outdated,
 }
 
 /// What is known of the newest manifest.
@@ -84,15 +96,20 @@ impl StoredFiles {
 }
 
 impl Slot {
-    /// A table of which nothing is known.
+    /// An empty table.
     pub(super) fn new(id: TableId) -> Self {
         Slot {
             table: Arc::new(Table::new(id)),
             manifest: ManifestState::Known(Current::default()),
+            listed: Listed::Until(Duration::ZERO),
             files: StoredFiles::default(),
             told: HashMap::new(),
             turn: Arc::default(),
         }
+    }
+
+    pub(super) fn unlisted(id: TableId) -> Self {
+        Slot { listed: Listed::Never, manifest: ManifestState::Unread(Fresh::default()), ..Slot::new(id) }
     }
 
     /// A table as it was listed; `object` gives a live object by name and size.
@@ -115,6 +132,19 @@ impl Slot {
         Arc::make_mut(&mut self.table).manifest = newest.map_or(0, |manifest| manifest.number);
         let absorbed = newest.iter().flat_map(|manifest| &manifest.content.absorbed).cloned().collect();
         self.manifest = ManifestState::Known(Current { absorbed });
+    }
+
+    pub(super) fn needs_listing(&self) -> bool {
+        !matches!(self.listed, Listed::Until(_))
+    }
+
+    pub(super) fn knows_manifest(&self) -> bool {
+        matches!(self.manifest, ManifestState::Known(_))
+    }
+
+    /// Whether the newest manifest is known to absorb this name.
+    pub(super) fn absorbs(&self, path: &str) -> bool {
+        matches!(&self.manifest, ManifestState::Known(current) if current.absorbed.contains(path))
     }
 
     /// Makes a new object live.
@@ -141,14 +171,14 @@ impl Slot {
 
     /// Whether nothing is left of it.
     pub(super) fn is_empty(&self) -> bool {
-        self.table.objects.is_empty() && self.files.is_empty() && self.told.is_empty()
+        self.listed != Listed::Never && self.table.objects.is_empty() && self.files.is_empty() && self.told.is_empty()
     }
 
     /// Whether its manifest is to be read before readers get it, at this time of the monotonic clock.
     pub(super) fn needs_reading(&self, now: Duration, pause: Duration) -> bool {
         match self.manifest {
             ManifestState::Unread(_) => true,
-            ManifestState::Known(_) => false,
+            ManifestState::Known(_) => self.listed == Listed::Outdated,
             ManifestState::Failed(at) => now.saturating_sub(at) >= pause,
         }
     }

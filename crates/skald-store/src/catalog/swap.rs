@@ -1,6 +1,6 @@
 //! What an upload asks of the catalogue.
 
-use super::slot::{ManifestState, Slot};
+use super::slot::Slot;
 use super::{Catalog, DataObject, PublishError};
 use crate::{ObjectName, Origin, TableId};
 use std::collections::HashSet;
@@ -26,13 +26,12 @@ impl Catalog {
 
     /// Whether it is known which of a table's names the newest manifest absorbs.
     pub(super) fn knows_manifest(&self, id: &TableId) -> bool {
-        self.with_slot(id, |slot| matches!(slot.manifest, ManifestState::Known(_))).unwrap_or(true)
+        self.with_slot(id, Slot::knows_manifest).unwrap_or(true)
     }
 
     /// Whether the newest manifest, as far as it is known, says that an object of this name is not live.
     pub(crate) fn is_absorbed(&self, name: &ObjectName) -> bool {
-        let absorbs = |slot: &Slot| matches!(&slot.manifest, ManifestState::Known(current) if current.absorbed.contains(&name.to_string()));
-        self.with_slot(&name.table, absorbs).unwrap_or_default()
+        self.with_slot(&name.table, |slot| slot.absorbs(&name.to_string())).unwrap_or_default()
     }
 
     pub(super) fn with_slot<T>(&self, id: &TableId, read: impl FnOnce(&Slot) -> T) -> Option<T> {

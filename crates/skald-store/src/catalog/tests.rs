@@ -1,3 +1,4 @@
+mod bucket;
 mod reading;
 
 use super::*;
@@ -443,7 +444,7 @@ fn old_files_of_a_removed_day_go_without_what_a_reader_holds() {
 #[test]
 fn what_another_disk_put_meanwhile_is_found_once_and_what_was_removed_does_not_come_back() {
     let world = World::new();
-    let catalog = world.open();
+    let catalog = world.open_bucket();
     world.flush(&catalog, "t", 0..1);
     let of_other = |generation| {
         let at = GenerationPart { generation: Generation(generation), part: 0 };
@@ -454,13 +455,14 @@ fn what_another_disk_put_meanwhile_is_found_once_and_what_was_removed_does_not_c
     };
     put(&of_other(1), 1);
     put(&name("t", 9), 9);
-    assert_eq!(block_on(catalog.refresh(DiskId(7))).expect("the store lists"), 1);
-    assert_eq!(block_on(catalog.refresh(DiskId(7))).expect("the store lists"), 0);
+    block_on(catalog.refresh()).expect("the store lists");
+    block_on(catalog.refresh()).expect("the store lists");
     let paths: Vec<String> = live(&catalog, "t").iter().map(|object| object.path.clone()).collect();
     assert_eq!(paths, [name("t", 0).to_string(), of_other(1).to_string()], "this disk's own is not taken from a listing");
     let reader = live(&catalog, "t");
     world.remove(&catalog, "t");
-    assert_eq!(block_on(catalog.refresh(DiskId(7))).expect("the store lists"), 0, "they are still there, and gone");
+    block_on(catalog.refresh()).expect("the store lists");
+    assert!(live(&catalog, "t").is_empty(), "their files are still there");
     drop(reader);
 }
 
@@ -588,14 +590,14 @@ fn a_name_that_was_merged_is_not_given_to_other_rows() {
 #[test]
 fn what_another_process_merged_is_found_when_the_store_is_listed_again() {
     let world = World::new();
-    let catalog = world.open();
+    let catalog = world.open_bucket();
     world.flush(&catalog, "t", 0..3);
     assert_eq!(live(&catalog, "t").len(), 3);
     let other = world.open().shared();
     let begun = world.begin_merge(&other);
     world.end_merge(&other, &begun).expect("it is the first");
     assert_eq!(live(&catalog, "t").len(), 3, "whose files are there for a day");
-    block_on(catalog.refresh(DiskId(7))).expect("the store lists");
+    block_on(catalog.refresh()).expect("the store lists");
     assert_eq!(live(&catalog, "t")[0].path, begun.considered[0].path);
     drop(begun);
     world.clock.advance(GRACE - Duration::from_secs(1));

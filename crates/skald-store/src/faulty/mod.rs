@@ -247,6 +247,12 @@ impl ObjectStore for FaultyStore {
         Ok(parts.into_iter().map(|part| self.spoil(fault, part)).collect())
     }
 
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        // Recorded under another name than a listing of everything in `prefix`.
+        let fault = self.fault_of(Operation::List, &format!("{prefix}*/"));
+        self.call(fault, Operation::List, prefix, self.inner.folders(prefix)).await
+    }
+
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let fault = self.fault_of(Operation::List, prefix);
         let mut listed = self.call(fault, Operation::List, prefix, self.inner.list(prefix)).await?;

@@ -135,6 +135,11 @@ impl ObjectStore for Resilient {
         self.run(&call, || self.inner.get_ranges(name, ranges.clone())).await.result
     }
 
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let call = self.begin(Operation::List, prefix, self.settings.list_timeout);
+        self.run(&call, || self.inner.folders(prefix)).await.result
+    }
+
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let call = self.begin(Operation::List, prefix, self.settings.list_timeout);
         self.run(&call, || self.inner.list(prefix)).await.result

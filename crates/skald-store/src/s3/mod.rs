@@ -129,21 +129,14 @@ impl ObjectStore for S3Store {
         }
     }
 
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        check_prefix(prefix)?;
+        self.requests.folders(prefix).await
+    }
+
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
-        let (mut objects, mut token) = (Vec::new(), None);
-        loop {
-            let (page, next) = self.requests.list_page(prefix, token).await?;
-            objects.extend(page);
-            if next.is_none() {
-                break;
-            }
-            token = next;
-        }
-        // Not every server lists by the bytes of whole names.
-        objects.sort();
-        objects.dedup();
-        Ok(objects)
+        self.requests.list(prefix).await
     }
 
     async fn delete(&self, name: &str) -> Result<(), StoreError> {

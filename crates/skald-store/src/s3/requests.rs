@@ -6,6 +6,7 @@ use super::metrics::{Metrics, PriceClass, Prices};
 use crate::name::check_name;
 use crate::{ObjectMeta, RemoteAnswer, RemoteFailure, RemoteProblem, StoreError};
 use aws_sdk_s3::Client;
+use aws_sdk_s3::operation::list_objects_v2::ListObjectsV2Output;
 use aws_sdk_s3::primitives::{ByteStream, DateTime};
 use aws_sdk_s3::types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart, Delete, ObjectIdentifier};
 use bytes::{Bytes, BytesMut};
@@ -132,24 +133,50 @@ impl Requests {
         }
     }
 
-    /// A page of the names below `prefix`, and where the next one goes on.
-    pub(super) async fn list_page(&self, prefix: &str, token: Option<String>) -> Result<(Vec<ObjectMeta>, Option<String>), StoreError> {
-        let below = self.key(prefix);
-        let list = self.client.list_objects_v2().bucket(&self.url.bucket).prefix(&below).set_continuation_token(token.clone());
-        let failed = |reason| self.failure(Operation::List, prefix, reason);
-        let output = self.call(Operation::List, async { list.send().await.map_err(reason) }).await.map_err(failed)?;
-        let next = output.next_continuation_token.filter(|_| output.is_truncated == Some(true));
-        if output.is_truncated == Some(true) && (next.is_none() || next == token) {
-            return Err(failed(Reason::caused_by(RemoteProblem::Broken, "the list goes on, and nothing says where")));
-        }
-        let ours = self.key("").len();
+    pub(super) async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        let (below, ours) = (self.key(prefix), self.key("").len());
         let meta = |object: aws_sdk_s3::types::Object| {
-            // Markers of folders, and what others put here, have names that are none of ours.
+            // Folder markers and other programs' objects may have names that are not valid here.
             let name = object.key.filter(|key| key.starts_with(&below))?.split_off(ours);
             let size = u64::try_from(object.size?).ok()?;
             check_name(&name).ok().map(|()| ObjectMeta { name, size, modified: timestamp(object.last_modified) })
         };
-        Ok((output.contents.unwrap_or_default().into_iter().filter_map(meta).collect(), next))
+        self.list_pages(prefix, None, |page| page.contents.unwrap_or_default().into_iter().filter_map(meta).collect()).await
+    }
+
+    pub(super) async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let below = self.key(prefix);
+        let name = |folder: &aws_sdk_s3::types::CommonPrefix| Some(folder.prefix()?.strip_prefix(&below)?.strip_suffix('/')?.to_owned());
+        self.list_pages(prefix, Some("/"), |page| page.common_prefixes().iter().filter_map(name).collect()).await
+    }
+
+    /// What `take` finds in all pages of a listing, sorted.
+    async fn list_pages<T: Ord>(
+        &self,
+        prefix: &str,
+        delimiter: Option<&str>,
+        take: impl Fn(ListObjectsV2Output) -> Vec<T>,
+    ) -> Result<Vec<T>, StoreError> {
+        let failed = |reason| self.failure(Operation::List, prefix, reason);
+        let (mut found, mut token) = (Vec::new(), None);
+        loop {
+            let list = self.client.list_objects_v2().bucket(&self.url.bucket).prefix(self.key(prefix));
+            let list = list.set_delimiter(delimiter.map(str::to_owned)).set_continuation_token(token.clone());
+            let mut page = self.call(Operation::List, async { list.send().await.map_err(reason) }).await.map_err(failed)?;
+            let (goes_on, next) = (page.is_truncated == Some(true), page.next_continuation_token.take());
+            found.extend(take(page));
+            if !goes_on {
+                break;
+            }
+            if next.is_none() || next == token {
+                return Err(failed(Reason::caused_by(RemoteProblem::Broken, "the list goes on, and nothing says where")));
+            }
+            token = next;
+        }
+        // Not every server sorts by the bytes of whole names.
+        found.sort();
+        found.dedup();
+        Ok(found)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<(), StoreError> {

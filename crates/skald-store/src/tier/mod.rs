@@ -184,6 +184,11 @@ impl ObjectStore for Tier {
         Ok(read)
     }
 
+    /// Folders of the remote store. [`Tier::queued`] has the rest.
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        self.0.remote.folders(prefix).await
+    }
+
     /// Names of queue and remote store. A name in both is there once, as the remote store has it.
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;

@@ -23,6 +23,7 @@ pub use settle::{Settled, settle};
 
 use crate::chain::chain;
 use crate::joining::Waiting;
+use crate::manifest::LoadError;
 use crate::tier::{Queued, Tier};
 use crate::{Catalog, DataObject, ObjectName, ObjectStore, StoreError};
 use bytes::Bytes;
@@ -104,6 +105,8 @@ struct Pause {
 /// Why an object was not uploaded.
 #[derive(Debug, thiserror::Error)]
 enum UploadError {
+    #[error(transparent)]
+    List(Arc<LoadError>),
     #[error("read a queued data object")]
     Queue(#[source] StoreError),
     #[error("join data objects of the queue")]
@@ -130,6 +133,7 @@ impl UploadError {
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Queue(source) | Self::Put { source, .. } | Self::Compare { source, .. } => source.kind(),
+            Self::List(source) => source.kind(),
             Self::Join(source) => source.kind(),
             Self::NamesTaken(_) => ErrorKind::Internal,
             Self::Stopped => ErrorKind::Unavailable,
@@ -264,6 +268,7 @@ impl Inner {
 
     async fn upload(&self, batch: &Batch) -> Result<(), UploadError> {
         let UploadParts { tier, catalog, metrics, .. } = &self.parts;
+        catalog.ensure_listed(&batch.id.table).await.map_err(UploadError::List)?;
         // An earlier process may have removed the day, and left its queue. Only the manifest tells.
         catalog.table(&batch.id.table).await;
         // While these are held nothing of them is deleted.

@@ -4,12 +4,13 @@ use super::footer::footer;
 use crate::catalog::covers;
 use crate::tier::{Queued, Tier};
 use crate::{Catalog, ObjectMeta, ObjectName, ObjectStore, Origin, StoreError};
+use futures::{StreamExt, TryStreamExt, stream};
 use skald_block::RowDigest;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tracing::info;
 
-/// Tables that are listed one by one; beyond it one listing of everything is cheaper.
-const TABLES_MAX: usize = 16;
+/// Tables that are listed at a time.
+const LISTINGS_MAX: usize = 16;
 
 /// What was found out about the queue.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -59,17 +60,11 @@ pub async fn settle(tier: &Tier, open: Option<&Catalog>) -> Result<Settled, Stor
 
 /// Incoming objects that are stored, of the tables that are in the queue, with their sizes.
 async fn list_tables(tier: &Tier, queued: &[Queued]) -> Result<BTreeMap<ObjectName, u64>, StoreError> {
-    let tables: BTreeSet<_> = queued.iter().map(|object| &object.name.table).collect();
-    let mut listed: Vec<ObjectMeta> = Vec::new();
-    if tables.len() > TABLES_MAX {
-        listed = tier.remote().list("").await?;
-    } else {
-        for table in &tables {
-            listed.extend(tier.remote().list(&format!("{table}/incoming/")).await?);
-        }
-    }
+    let folders: BTreeSet<String> = queued.iter().map(|object| format!("{}/incoming/", object.name.table)).collect();
+    let listings = stream::iter(folders).map(|folder| async move { tier.remote().list(&folder).await });
+    let listed: Vec<ObjectMeta> = listings.buffered(LISTINGS_MAX).try_concat().await?;
     let named = listed.into_iter().filter_map(|meta| Some((meta.name.parse::<ObjectName>().ok()?, meta.size)));
-    Ok(named.filter(|(name, _)| matches!(name.origin, Origin::Incoming { .. }) && tables.contains(&name.table)).collect())
+    Ok(named.filter(|(name, _)| matches!(name.origin, Origin::Incoming { .. })).collect())
 }
 
 /// Whether a stored object names it as replaced. What these replace is read once for all.

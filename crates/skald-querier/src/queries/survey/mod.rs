@@ -136,6 +136,7 @@ impl Querier {
         let by_tenant: Vec<(TenantId, Arc<[View]>)> = by_tenant.into_iter().map(|(tenant, views)| (tenant, views.into())).collect();
         let reader = self.reader(caller);
         let mut avoid = HashSet::new();
+        let mut misses = Some(reader.catalog.misses());
         // Once more for each index that turns out not to answer: what came of it before cannot be told from the rest.
         'anew: loop {
             let mut asking = Asking::new(&reader, range, new());
@@ -146,6 +147,10 @@ impl Querier {
                 }
             }
             let Asking { survey, held, mut warnings, mut stats, .. } = asking;
+            // An object that was gone may have been merged or uploaded: look for it once more.
+            if !warnings.is_empty() && misses.take().is_some_and(|before| reader.catalog.misses() > before) {
+                continue;
+            }
             caller.work().keep(held);
             warnings.sort();
             warnings.dedup();

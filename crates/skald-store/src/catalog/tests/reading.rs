@@ -60,9 +60,9 @@ fn what_waits_on_an_ingester_is_read_from_it_and_then_from_the_store() {
     let waiting = open(&told(&[(name.clone(), size, false)], 7200)).expect("its ingester has it");
     assert_eq!((waiting.0, world.reads()), (Generation(5), 0));
     block_on(queue.delete(&name.to_string())).expect("in memory");
-    assert_eq!(reader.missed_in_queues(), 0);
+    assert_eq!(reader.misses(), 0);
     assert!(open(&told(&[(name.clone(), size, false)], 7200)).is_err(), "it is nowhere");
-    assert!(reader.missed_in_queues() > 0);
+    assert!(reader.misses() > 0);
     block_on(world.memory.put(&name.to_string(), encoded.bytes)).expect("in memory");
     let stored = open(&told(&[(name, size, false)], 7200)).expect("it was uploaded meanwhile");
     assert_eq!(stored, waiting, "it stays the same object, for the caches");
@@ -110,4 +110,17 @@ fn a_store_that_does_not_list_is_a_problem_of_the_table_and_asked_again_soon() {
     world.clock.advance(Duration::from_secs(5));
     let found = tables(&reader, &told(&[], 7200));
     assert!(found[0].problem.is_none() && found[0].objects.len() == 1);
+}
+
+#[test]
+fn a_table_is_listed_again_when_one_of_its_files_is_gone() {
+    let world = World::new();
+    let (writer, reader) = (world.open(), reader(&world, &Arc::default()));
+    world.flush(&writer, "t", 0..2);
+    let old = tables(&reader, &told(&[], 7200))[0].objects[0].clone();
+    world.merge(&writer);
+    block_on(world.memory.delete(&old.path)).expect("in memory");
+    assert_eq!(names(&reader, &told(&[], 7200)).len(), 2);
+    assert!(block_on(reader.read(&old, 0..1)).is_err());
+    assert_eq!((reader.misses(), names(&reader, &told(&[], 7200)).len()), (1, 1));
 }
