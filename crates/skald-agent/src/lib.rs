@@ -1,7 +1,11 @@
 //! The log collector: reads files, the journal, syslog, pushes and containers as a promtail configuration says, and delivers each line to a Loki-compatible server.
 //!
-//! Lines go through the stages of their scrape config into the intake, which cuts batches; a batch stands in the spool on disk before it is sent, and positions move
-//! when every client has had it acknowledged.
+//! 1. A source runs each line through its job's stages, and reports its position, but never beyond the oldest line that a stage still holds.
+//! 2. `batcher` encodes entries by tenant and stream. At a cut, all batches and positions become one fsynced record of the `spool`.
+//! 3. `delivery` sends each tenant's batches in order.
+//! 4. When every client has had a record acknowledged, its positions are saved and the record can go.
+//!
+//! After a restart, sources continue after what the spool holds, and the spool is sent again. A reload (`app`) builds the new parts before it stops the old ones.
 
 pub mod app;
 pub mod batcher;

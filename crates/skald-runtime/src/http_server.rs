@@ -1,3 +1,9 @@
+//! The server behind both ports: HTTP/1.1, and HTTP/2 for gRPC. hyper speaks the protocols, and this module adds what it lacks.
+//!
+//! - **Timeouts** (`patience`): `connection` closes silent connections, `exchange` ends stalled bodies, and `paced` drops HTTP/2 answers that nobody reads.
+//! - **URLs** (`request_line`): hyper refuses URLs above 64 KiB and unencoded quotes, so each HTTP/1 request line is rewritten before hyper reads it.
+//! - **Shutdown**: a stalled client gets two more seconds, and a running request half of `server.graceful_shutdown_timeout`.
+
 mod connection;
 mod exchange;
 mod paced;

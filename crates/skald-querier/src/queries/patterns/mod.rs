@@ -1,8 +1,13 @@
-//! Patterns of lines: what their messages look like, and how many there were when.
+//! Log patterns: what the messages look like, and how many there were when. Nothing is stored for them at push time.
 //!
-//! Templates are learned from a bounded sample of the lines, then every line is read and counted under exactly one of them, or under none. A line
-//! counts only where the pattern, as a line filter `|>`, matches it. What a line is counted under depends on the line and on the templates alone,
-//! so the counts are exact and the same however the work is split; those of all patterns and the rest add up to the number of lines.
+//! 1. **Sample** up to 32,768 lines from evenly spaced blocks. The choice does not depend on how the work is split.
+//! 2. **Tokenise** (`tokens`). Separators and keys are a line's *shape*. Lines of different shape or level never share a pattern.
+//! 3. **Learn** (`learn`). Lines whose words are mostly equal form a cluster, as in Drain. A cluster splits where a few words dominate (`Accepted`, `Failed`).
+//! 4. **Render** (`render`) with `<_>` for what varies, and check the text against the cluster's lines with the engine's own `|>` filter.
+//! 5. **Count** (`count`, `templates`) every line under the first template that matches it, or under none, so counts are exact and merge in any order. If many
+//!    unmatched lines look alike, they get one more round.
+//!
+//! An answer has the 300 most frequent patterns that have at least 30 lines.
 
 mod count;
 mod learn;

@@ -1,9 +1,10 @@
-//! Live tails: what a log query finds, and then the entries that the ingesters acknowledge.
+//! Live tails: the result of a log query, followed by the entries that ingesters acknowledge.
 //!
-//! A tail subscribes to the ingesters first and reads the past then (`history`), so that there is no gap between the two; what both hold,
-//! and what several ingesters hold, is sent once (`merge`). Entries pass the stages of the query and become JSON on the CPU pool (`entry`), wait
-//! a moment for earlier ones, and go to the client in messages (`outbox`). Nothing here waits for a slow client for long: what it has no room for is
-//! left out, and it is told.
+//! A tail subscribes to the ingesters before it reads the past (`history`), and ingesters add rows to the memtable before they publish them, so there is no gap.
+//! `merge` drops duplicates by a hash of the pushed entry, and holds entries for 100 ms plus `delay_for` to put them in order. `entry` runs the query's stages
+//! on the CPU pool, and `outbox` sends the messages.
+//!
+//! A slow client blocks nobody: entries that do not fit its bounded queues are dropped and reported in `dropped_entries`.
 
 mod entry;
 mod history;
