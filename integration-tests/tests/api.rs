@@ -412,3 +412,28 @@ fn quantiles_are_exact_within_the_memory_budget_of_the_query_and_fail_with_the_r
     assert_eq!(refused.status, 400);
     assert!(refused.text().contains("memory budget"), "{}", refused.text());
 }
+
+#[test]
+fn panels_that_refresh_at_once_are_queued_and_answered() {
+    let (server, together) = (with_data(), std::sync::Barrier::new(250));
+    let panel = || {
+        together.wait();
+        let answer = server.ask(QUERY, &[("query", r#"sum(count_over_time({app="web"} | logfmt [2h]))"#), ("time", &ns(3600))]);
+        assert_eq!(vector_values(&answer.json()), [360.0]);
+    };
+    std::thread::scope(|scope| (0..250).for_each(|_| drop(scope.spawn(panel))));
+}
+
+#[test]
+fn a_range_that_ends_at_its_start_has_no_lines() {
+    let server = with_data();
+    assert_eq!([0, 1].map(|length| entries(&server.select(r#"{app="db"}"#, START, START + length)).len()), [0, 1]);
+}
+
+#[test]
+fn a_quoted_logfmt_value_may_have_both_an_escape_and_a_raw_line_feed() {
+    let server = Server::start(GENEROUS);
+    server.push("", &push_body(&[("app", "a")], &[(START, "t=\"a\\\\b\nc\" x=2")]));
+    let answer = server.select(r#"{app="a"} | logfmt | line_format "{{.t}} {{.x}}""#, START, START + 1);
+    assert_eq!(entries(&answer), [(START, "a\\b\nc 2".to_owned())]);
+}

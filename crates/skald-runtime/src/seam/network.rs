@@ -65,6 +65,14 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]
+    async fn connections_of_clients_get_tcp_keepalive() {
+        let listener = TokioNetwork.listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
+        let stream = tokio::net::TcpStream::connect(listener.local_address().expect("it listens")).await.expect("it listens");
+        notice_clients(&stream);
+        assert!(SockRef::from(&stream).keepalive().expect("it is a socket"));
+    }
+
+    #[tokio::test]
     async fn bytes_go_both_ways_and_a_taken_port_is_refused() {
         let listener = TokioNetwork.listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
         let address = listener.local_address().expect("it listens");
