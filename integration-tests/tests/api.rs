@@ -425,9 +425,9 @@ fn panels_that_refresh_at_once_are_queued_and_answered() {
 }
 
 #[test]
-fn a_range_that_ends_at_its_start_has_no_lines() {
+fn a_range_that_ends_at_its_start_has_the_lines_of_that_instant() {
     let server = with_data();
-    assert_eq!([0, 1].map(|length| entries(&server.select(r#"{app="db"}"#, START, START + length)).len()), [0, 1]);
+    assert_eq!([START, START + 1].map(|at| entries(&server.select(r#"{app="db"}"#, at, at)).len()), [1, 0]);
 }
 
 #[test]

@@ -387,7 +387,7 @@ fn metadata_is_answered_without_blocks_and_a_needle_reads_few() {
     println!("{whole} bytes stored; metadata read {of_metadata} bytes of data objects, a needle {of_needle}");
 }
 
-/// One server fills the bucket; two others merge what is there, and are killed all the time.
+/// One server fills the bucket; two others merge what is there, and are killed all the time. `SKALD_FIGHT_ROUNDS` makes it last longer.
 #[test]
 fn compactors_that_fight_and_die_lose_nothing() {
     let (start, proxy) = (now_ns() - HOUR_NS, proxy());
@@ -397,7 +397,8 @@ fn compactors_that_fight_and_die_lose_nothing() {
     let mut others = [0, 1].map(|_| with_keys(Server::stopped(&config)).of("skald-compactor"));
     others.iter_mut().for_each(Server::restart);
     let mut merged = 0.0;
-    for round in 0..10 {
+    let rounds = std::env::var("SKALD_FIGHT_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(10);
+    for round in 0..rounds {
         push(&server, "fight", &round.to_string(), 100);
         wait_until_uploaded(&server);
         let other = &mut others[round % 2];
@@ -409,7 +410,7 @@ fn compactors_that_fight_and_die_lose_nothing() {
     }
     assert!(merged > 0.0, "they merge");
     restart_cold(&mut server);
-    assert_eq!(lines(&server, "fight", start).len(), 1000);
+    assert_eq!(lines(&server, "fight", start).len(), 100 * rounds);
 }
 
 #[test]

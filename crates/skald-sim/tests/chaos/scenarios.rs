@@ -105,6 +105,8 @@ fn a_push_arrives_after_the_disk_of_its_first_copy_was_lost_and_forgotten() {
         futures::join!(stage.push(), async {
             stage.cluster.sleep(MOMENT).await;
             stage.restart(&a, Damage::Replaced).await;
+            // Otherwise the new process waits for the lease of the old one.
+            stage.cluster.records.expire_all();
         });
         stage.cluster.sleep(SETTLES).await;
         stage.hide(&[&b]);
@@ -151,9 +153,9 @@ fn etcd_forgets_new_ingesters_that_the_old_ones_never_saw() {
     play(async |stage, [a, b, c]| {
         stage.kill(&[&a, &b, &c]).await;
         let backup = stage.cluster.records.back_up();
-        let [d, e] = stage.join([("d", "z0"), ("e", "z1")]).await;
+        let [d, e, f] = stage.join([("d", "z0"), ("e", "z1"), ("f", "z2")]).await;
         stage.push().await;
-        stage.kill(&[&d, &e, &stage.front]).await;
+        stage.kill(&[&d, &e, &f, &stage.front]).await;
         stage.cluster.records.restore(&backup);
         [a, b, c].iter().for_each(Machine::start);
         stage.ask_new_querier().await;
@@ -176,13 +178,13 @@ fn new_ingesters_form_a_ring_in_an_emptied_etcd_before_an_old_one_returns() {
 fn the_first_to_reach_an_emptied_etcd_has_an_old_ring() {
     play(async |stage, [a, b, c]| {
         stage.kill(&[&c]).await;
-        let [d, e] = stage.join([("d", "z0"), ("e", "z1")]).await;
+        let [d, e, f] = stage.join([("d", "z0"), ("e", "z1"), ("f", "z2")]).await;
         stage.kill(&[&a, &b]).await;
         assert!(stage.push().await);
-        stage.kill(&[&d, &e, &stage.front]).await;
+        stage.kill(&[&d, &e, &f, &stage.front]).await;
         stage.cluster.records.empty();
         // If the old ring were put back, each move would raise its number, until it looks newer than the real one.
-        for number in 0..8 {
+        for number in 0..10 {
             c.set_address(&format!("c{number}:9095"));
             stage.restart(&c, Damage::None).await;
             stage.cluster.sleep(SETTLES).await;

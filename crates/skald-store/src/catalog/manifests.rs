@@ -13,8 +13,8 @@ use tracing::warn;
 
 /// Manifests that are read at a time.
 pub(super) const LOADS_MAX: usize = 16;
-/// Time before a manifest that could not be read is tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(30);
+/// Time before a table that could not be loaded is tried again.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// The newest manifest of a table.
 enum Newest {

@@ -2,6 +2,7 @@
 //!
 //! Ingesters tell each reader of the objects that they flushed lately. So a listing serves for a while, as long as what they tell reaches back to its beginning.
 
+use super::manifests::RETRY_PAUSE;
 use super::slot::Slot;
 use super::swap::covers;
 use super::{CacheSizes, Catalog, DataObject, Metrics, ReadError, Table};
@@ -23,8 +24,6 @@ use tracing::{debug, warn};
 
 /// How long a listing serves at most. What was merged or removed meanwhile stays in the store for far longer.
 const SERVES: Duration = Duration::from_secs(3600);
-/// Time before a table that could not be listed is tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Listings that are remembered.
 const LISTINGS_MAX: usize = 100_000;
 /// Most days that are listed one by one; for more, the tenant's folder says which of them exist.
