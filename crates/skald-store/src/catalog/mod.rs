@@ -40,7 +40,7 @@ use removal::Retired;
 use skald_block::{EncodedObject, FilterPage, ObjectSummary};
 use skald_model::seam::Clock;
 use skald_model::{Day, DiskId, ErrorKind, Generation, TenantId, TimeRange, Timestamp};
-use slot::{ManifestState, Slot};
+use slot::{Listed, ManifestState, Slot};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -381,9 +381,10 @@ impl Catalog {
         self.store.is_stored(&object.path)
     }
 
-    /// Tables with files in the store, whatever these are.
+    /// Tables with files in the store. In a bucket, only those that were listed so far; see [`Catalog::list_more`].
     pub fn all_tables(&self) -> Vec<TableId> {
-        self.live.read().values().flat_map(BTreeMap::values).map(|slot| slot.table.id.clone()).collect()
+        let live = self.live.read();
+        live.values().flat_map(BTreeMap::values).filter(|slot| slot.listed != Listed::Never).map(|slot| slot.table.id.clone()).collect()
     }
 
     /// Tables with several live objects, as far as that is known without reading.
