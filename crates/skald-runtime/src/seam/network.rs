@@ -65,6 +65,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]
+    #[allow(clippy::disallowed_methods, reason = "the seam hides the socket and its options")]
     async fn connections_of_clients_get_tcp_keepalive() {
         let listener = TokioNetwork.listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
         let stream = tokio::net::TcpStream::connect(listener.local_address().expect("it listens")).await.expect("it listens");
