@@ -71,7 +71,7 @@ yardstick: ## A whole process beside VictoriaLogs 1.52.2 (needs Go): load, memor
 	@[ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }
 	GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
 	$(CARGO) build --release -p skald -p integration-tests --bin skald --bin yardstick
-	target/release/yardstick "$(LOGS)" --victoria-logs .tools/bin/victoria-logs
+	target/release/yardstick "$(LOGS)" --merged --megabytes $(or $(MEGABYTES),256) --victoria-logs .tools/bin/victoria-logs
 
 docs: ## Write docs/configuration.md anew and build the API documentation.
 	SKALD_WRITE_REFERENCE=1 $(CARGO) test -p skald-config reference

@@ -1,4 +1,5 @@
 use crate::column;
+use crate::columnar::ColumnarWriter;
 use crate::directory::{BLOCK_CELLS_MAX, BlockEntry, ColumnEntry, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};
 use crate::extent::{Extent, Packer};
 use crate::filter::FilterBuilder;
@@ -159,7 +160,12 @@ impl BlockBuilder {
         scratch.clear();
         pack(&mut scratch, &lengths(&block.line_ends));
         let line_lengths = sink.append(&scratch, Part::LineLengths { block: number }, "line lengths")?;
-        let frames = sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?;
+        let columnar =
+            sink.columnar.as_mut().and_then(|writer| writer.append(sink.out, sink.packer, &block.lines, &block.line_ends, number));
+        let (frames, ranges) = match columnar {
+            Some((frame, ranges)) => (vec![frame], ranges),
+            None => (sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?, None),
+        };
         sink.filters.add_lines(&block.lines, &block.line_ends);
         let mut columns = Vec::with_capacity(block.columns.len());
         let mut ordered = block.columns.finish(rows);
@@ -172,7 +178,8 @@ impl BlockBuilder {
         }
         sink.filters.close_block(&ordered, block.lines.len());
         let line_bytes = block.lines.len() as u32;
-        let entry = BlockEntry { number, rows: rows as u32, line_bytes, runs: block.runs, timestamps, line_lengths, frames, columns };
+        let entry =
+            BlockEntry { number, rows: rows as u32, line_bytes, runs: block.runs, timestamps, line_lengths, frames, columns, ranges };
         // Room for lines is kept for the next block.
         self.lines = block.lines;
         self.lines.clear();
@@ -184,6 +191,7 @@ impl BlockBuilder {
 pub(crate) struct Sink<'a> {
     pub(crate) out: &'a mut Vec<u8>,
     pub(crate) packer: &'a mut Packer,
+    pub(crate) columnar: Option<&'a mut ColumnarWriter>,
     pub(crate) filters: &'a mut FilterBuilder,
 }
 

@@ -1,7 +1,7 @@
 use crate::directory::{BlockEntry, ColumnEntry, FrameEntry};
 use crate::extent::{Extent, Unpacker};
 use crate::packed::unpack;
-use crate::{FormatError, column};
+use crate::{Codec, ColumnarFrame, FormatError, column};
 use skald_model::{Column, Rows};
 
 /// Opens stored columns. Holds a decompression context, so one decoder should open many.
@@ -79,7 +79,15 @@ impl Decoder {
     /// # Errors
     /// When they are not what was written.
     pub fn frame(&mut self, frame: &FrameEntry, stored: &[u8]) -> Result<Vec<u8>, FormatError> {
-        Ok(frame.extent.open(stored, &mut self.unpacker)?.into_owned())
+        self.frame_start(frame, stored, frame.extent.raw_len as usize)
+    }
+
+    /// A frame whose codec is [`Codec::Columnar`], from the bytes of its extent.
+    ///
+    /// # Errors
+    /// When they are not what was written.
+    pub fn columnar<'a>(&'a mut self, frame: &FrameEntry, stored: &'a [u8]) -> Result<ColumnarFrame<'a>, FormatError> {
+        ColumnarFrame::open(frame, stored, &mut self.unpacker)
     }
 
     /// The first `len` bytes of the lines of a frame, or some more. Costs less than [`Decoder::frame`] the less is asked for.
@@ -87,6 +95,9 @@ impl Decoder {
     /// # Errors
     /// When the bytes are not what was written.
     pub fn frame_start(&mut self, frame: &FrameEntry, stored: &[u8], len: usize) -> Result<Vec<u8>, FormatError> {
+        if frame.extent.codec == Codec::Columnar {
+            return Ok(self.columnar(frame, stored)?.all_lines()?.bytes);
+        }
         Ok(frame.extent.open_start(stored, len, &mut self.unpacker)?.into_owned())
     }
 
@@ -109,7 +120,7 @@ impl Decoder {
         let line_ends = self.line_ends(block, bytes(&block.line_lengths))?;
         let mut lines = Vec::with_capacity(block.line_bytes as usize);
         for frame in &block.frames {
-            lines.extend_from_slice(&frame.extent.open(bytes(&frame.extent), &mut self.unpacker)?);
+            lines.extend_from_slice(&self.frame(frame, bytes(&frame.extent))?);
         }
         let columns = block.columns.iter().map(|column| self.column(block, column, bytes(&column.extent))).collect::<Result<_, _>>()?;
         Rows::from_columns(timestamps, line_ends, lines, columns).map_err(|_| block.timestamps.malformed("columns do not fit together"))

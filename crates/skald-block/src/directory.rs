@@ -1,6 +1,6 @@
-use crate::fields::{put_fields, skip_fields};
+use crate::fields::{put_fields, skip_fields, take_fields};
 use crate::wire::{Reader, put_bytes, put_varint};
-use crate::{BLOCK_ROWS_MAX, Extent, FormatError, PART_RAW_MAX, Part};
+use crate::{BLOCK_ROWS_MAX, Extent, FieldRanges, FormatError, PART_RAW_MAX, Part};
 use skald_model::Timestamp;
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,6 +14,9 @@ pub const OTHER_LEVEL: usize = 8;
 pub(crate) const BLOCK_CELLS_MAX: usize = 1 << 22;
 /// More metadata bytes than a run can have: as many cells, each with the longest name there can be.
 const METADATA_BYTES_MAX: usize = BLOCK_CELLS_MAX * PART_RAW_MAX * 2;
+
+/// Tag of a block's [`FieldRanges`].
+const RANGES: u64 = 2;
 
 /// Fewest bytes of a run in the directory.
 const RUN_BYTES_MIN: usize = 7;
@@ -37,6 +40,8 @@ pub struct BlockEntry {
     pub frames: Vec<FrameEntry>,
     /// Metadata.
     pub columns: Vec<ColumnEntry>,
+    /// Bounds of the numeric fields of its lines, where they are known.
+    pub ranges: Option<FieldRanges>,
 }
 
 /// The rows of one stream in one block, sorted by time.
@@ -147,12 +152,12 @@ impl BlockEntry {
 /// Encodes the directory of blocks that stand one after the other. `names` are those of their columns, ascending.
 pub(crate) fn encode(blocks: &[BlockEntry], names: &[(Arc<str>, bool)], min_time: Timestamp, version: u32) -> Vec<u8> {
     let mut out = Vec::new();
-    let no_fields = |out: &mut Vec<u8>| {
+    let fields = |out: &mut Vec<u8>, fields: &[(u64, Vec<u8>)]| {
         if version > 2 {
-            put_fields(out, &[]);
+            put_fields(out, fields);
         }
     };
-    no_fields(&mut out);
+    fields(&mut out, &[]);
     let numbers: rustc_hash::FxHashMap<(&str, bool), usize> =
         names.iter().enumerate().map(|(i, (name, derived))| ((name.as_ref(), *derived), i)).collect();
     put_varint(&mut out, names.len() as u64);
@@ -180,7 +185,7 @@ pub(crate) fn encode(blocks: &[BlockEntry], names: &[(Arc<str>, bool)], min_time
             put_varint(&mut out, numbers[&(column.name.as_ref(), column.derived)] as u64);
             column.extent.put(&mut out, version);
         }
-        no_fields(&mut out);
+        fields(&mut out, block.ranges.as_ref().map(|ranges| (RANGES, ranges.encode())).as_slice());
     }
     out
 }
@@ -264,8 +269,14 @@ fn parse_block(
     let line_lengths = Extent::take(reader, Part::LineLengths { block: number }, offset)?;
     let frames = parse_frames(reader, number, offset, rows, line_bytes)?;
     let columns = parse_columns(reader, number, offset, rows, names)?;
-    skip_fields(reader)?;
-    Ok(BlockEntry { number, rows, line_bytes, runs, timestamps, line_lengths, frames, columns })
+    let mut ranges = None;
+    take_fields(reader, |tag, value| {
+        if tag == RANGES {
+            ranges = Some(FieldRanges::parse(value)?);
+        }
+        Ok(tag == RANGES)
+    })?;
+    Ok(BlockEntry { number, rows, line_bytes, runs, timestamps, line_lengths, frames, columns, ranges })
 }
 
 fn parse_run(reader: &mut Reader<'_>, stream: u32, first_row: u32, times: (Timestamp, Timestamp)) -> Result<Run, FormatError> {

@@ -18,6 +18,8 @@ pub enum Codec {
     Stored,
     /// One zstd frame.
     Zstd,
+    /// Lines as columns; for frames only.
+    Columnar,
     /// As a later version knows: the part cannot be opened here, all others can.
     Unknown(u8),
 }
@@ -27,6 +29,7 @@ impl Codec {
         match self {
             Codec::Stored => 0,
             Codec::Zstd => 1,
+            Codec::Columnar => 2,
             Codec::Unknown(number) => number,
         }
     }
@@ -35,6 +38,7 @@ impl Codec {
         match number {
             0 => Codec::Stored,
             1 => Codec::Zstd,
+            2 => Codec::Columnar,
             _ => Codec::Unknown(number),
         }
     }
@@ -87,6 +91,7 @@ impl Extent {
         let raw = match self.codec {
             Codec::Stored => return Ok(Cow::Borrowed(stored)),
             Codec::Zstd => unpacker.decompress(stored, self.raw_len as usize),
+            Codec::Columnar => return Err(self.malformed("only lines can be stored as columns")),
             Codec::Unknown(codec) => return Err(FormatError::UnknownCodec { part: self.part, offset: self.offset, codec }),
         };
         raw.map(Cow::Owned).ok_or_else(|| self.malformed("it does not decompress"))
@@ -160,16 +165,21 @@ impl Packer {
         Ok(Packer { compressor, scratch: Vec::new() })
     }
 
-    /// Appends `raw`, compressed when that saves a sixteenth or more.
+    /// `raw` as a zstd frame, if that saves a sixteenth or more.
+    pub(crate) fn compress(&mut self, raw: &[u8]) -> std::io::Result<Option<&[u8]>> {
+        self.scratch.clear();
+        self.scratch.reserve(zstd::zstd_safe::compress_bound(raw.len()));
+        self.compressor.compress_to_buffer(raw, &mut self.scratch)?;
+        Ok((self.scratch.len() < raw.len() - raw.len() / 16).then_some(&self.scratch))
+    }
+
+    /// Appends `raw`, compressed where that pays.
     pub(crate) fn append(&mut self, out: &mut Vec<u8>, raw: &[u8], part: Part, what: &'static str) -> Result<Extent, EncodeError> {
         if raw.len() > PART_RAW_MAX {
             return Err(EncodeError::ObjectTooLarge { what });
         }
-        self.scratch.clear();
-        self.scratch.reserve(zstd::zstd_safe::compress_bound(raw.len()));
-        self.compressor.compress_to_buffer(raw, &mut self.scratch).map_err(|source| EncodeError::Compress { what, source })?;
-        let (codec, stored) =
-            if self.scratch.len() < raw.len() - raw.len() / 16 { (Codec::Zstd, &self.scratch[..]) } else { (Codec::Stored, raw) };
+        let compressed = self.compress(raw).map_err(|source| EncodeError::Compress { what, source })?;
+        let (codec, stored) = compressed.map_or((Codec::Stored, raw), |stored| (Codec::Zstd, stored));
         let offset = out.len() as u64;
         out.extend_from_slice(stored);
         Ok(Extent { part, offset, stored_len: stored.len() as u32, raw_len: raw.len() as u32, codec, crc: crc32fast::hash(stored) })
@@ -190,7 +200,7 @@ impl Unpacker {
     }
 
     /// Exactly `raw_len` bytes, or `None` when `stored` does not decompress to that many.
-    fn decompress(&mut self, stored: &[u8], raw_len: usize) -> Option<Vec<u8>> {
+    pub(crate) fn decompress(&mut self, stored: &[u8], raw_len: usize) -> Option<Vec<u8>> {
         let mut raw = Vec::with_capacity(raw_len);
         self.decompressor.decompress_to_buffer(stored, &mut raw).ok()?;
         (raw.len() == raw_len).then_some(raw)

@@ -114,6 +114,7 @@ impl Footer {
                 + block.runs.capacity() * size_of::<Run>()
                 + block.frames.capacity() * size_of::<crate::FrameEntry>()
                 + block.columns.capacity() * size_of::<crate::ColumnEntry>()
+                + block.ranges.as_ref().map_or(0, crate::FieldRanges::heap_bytes)
         };
         let replaces: usize = self.info.replaces.iter().map(|name| name.len() + 24).sum();
         self.blocks.iter().map(of_block).sum::<usize>() + replaces

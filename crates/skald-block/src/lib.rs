@@ -14,12 +14,14 @@
 //!    numbers of streams to blocks and runs with their times and counts;
 //! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] drop blocks that cannot hold a text;
 //! 4. [`Footer::open_digests`] tells whether two objects have the same rows of a stream in an hour;
-//! 5. [`Decoder`] opens one timestamp column, one metadata column or one frame of lines at a time.
+//! 5. [`Decoder`] opens one timestamp column, one metadata column or one frame of lines at a time;
+//! 6. where a frame is stored as columns, [`ColumnarFrame`] gives single rows and single fields of it.
 //!
 //! Every part has a checksum that is verified before the part is decoded; damage is a [`FormatError`] that names part and offset.
 
 mod block;
 mod column;
+mod columnar;
 mod decode;
 mod digest;
 mod directory;
@@ -40,6 +42,7 @@ mod windows;
 mod wire;
 mod writer;
 
+pub use columnar::{ColumnarFrame, FieldChoice, FieldRanges, Projection, Syntax, Text};
 pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher};
 pub use directory::{BlockEntry, ColumnEntry, DERIVED_VALUE_BYTES, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};

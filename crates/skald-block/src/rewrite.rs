@@ -20,7 +20,8 @@ pub fn parts_of(object: &Bytes) -> Result<Vec<Part>, FormatError> {
 
 /// The object, of the same version, with the raw bytes of one part changed, every other part as it was, and all lengths, offsets and checksums right.
 ///
-/// So tests reach what stands behind the checksums: parts that are intact and make no sense. Changed parts and sections are stored uncompressed.
+/// So tests reach what stands behind the checksums: parts that are intact and make no sense. Changed parts and sections are stored uncompressed;
+/// of lines that are stored as columns, the stored bytes are changed.
 ///
 /// # Errors
 /// When the footer or the part is damaged before.
@@ -98,6 +99,9 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
     /// Appends a part as it is stored, unless it is the one.
     fn copy(&mut self, extent: &Extent) -> Result<Extent, FormatError> {
         let stored = self.stored(extent);
+        if extent.part == self.part && extent.codec == Codec::Columnar {
+            return Ok(Extent { codec: extent.codec, raw_len: extent.raw_len, ..self.append(extent.part, stored.to_vec()) });
+        }
         if extent.part == self.part {
             let raw = extent.open(stored, &mut Unpacker::new())?.into_owned();
             return Ok(self.append(extent.part, raw));

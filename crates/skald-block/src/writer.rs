@@ -1,4 +1,5 @@
 use crate::block::{BlockBuilder, RowWeights, Sink};
+use crate::columnar::ColumnarWriter;
 use crate::directory::{self, BlockEntry};
 use crate::extent::Packer;
 use crate::filter::FilterBuilder;
@@ -26,11 +27,20 @@ pub struct WriterOptions {
     pub block_bytes: usize,
     /// Raw line bytes of a frame. Smaller reads less for a few lines and compresses worse.
     pub frame_bytes: usize,
+    /// Whether the lines of a block are stored as columns, in one frame, where that pays. Slower to write, smaller, and faster to query.
+    pub columnar: bool,
+}
+
+impl WriterOptions {
+    /// For objects that are kept for long and read often.
+    pub fn dense() -> Self {
+        WriterOptions { level: 7, columnar: true, ..WriterOptions::default() }
+    }
 }
 
 impl Default for WriterOptions {
     fn default() -> Self {
-        WriterOptions { level: 1, block_bytes: 512 << 10, frame_bytes: 512 << 10 }
+        WriterOptions { level: 1, block_bytes: 512 << 10, frame_bytes: 512 << 10, columnar: false }
     }
 }
 
@@ -56,6 +66,7 @@ pub struct ObjectWriter {
     deletes: u64,
     options: WriterOptions,
     packer: Packer,
+    columnar: Option<ColumnarWriter>,
     filters: FilterBuilder,
     out: Vec<u8>,
     streams: Vec<Labels>,
@@ -79,6 +90,7 @@ impl ObjectWriter {
         let frame_bytes = options.frame_bytes.clamp(1, BLOCK_LINE_BYTES);
         Ok(ObjectWriter {
             packer: Packer::new(options.level)?,
+            columnar: options.columnar.then(ColumnarWriter::new).transpose()?,
             filters: FilterBuilder::default(),
             out: MAGIC.to_vec(),
             streams: Vec::new(),
@@ -199,7 +211,7 @@ impl ObjectWriter {
 
     fn write_block(&mut self) -> Result<(), EncodeError> {
         let number = u32::try_from(self.blocks.len()).map_err(|_| EncodeError::ObjectTooLarge { what: "blocks" })?;
-        let mut sink = Sink { out: &mut self.out, packer: &mut self.packer, filters: &mut self.filters };
+        let mut sink = Sink { out: &mut self.out, packer: &mut self.packer, columnar: self.columnar.as_mut(), filters: &mut self.filters };
         let entry = self.open.write(number, self.options.frame_bytes, &mut sink)?;
         for column in &entry.columns {
             if !self.names.contains(&(column.name.clone(), column.derived)) {

@@ -4,7 +4,8 @@
 //! change to how (not what) is written that `docs/formats/data-object.md` records.
 #![allow(clippy::disallowed_methods, reason = "golden files are read from the source tree")]
 
-use skald_block::{Decoder, Footer, ObjectInfo, ObjectWriter, Trailer, WriterOptions, verify_object};
+use bytes::Bytes;
+use skald_block::{Codec, Decoder, Footer, JoinInput, ObjectInfo, ObjectWriter, Trailer, WriterOptions, join_objects, verify_object};
 use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use std::path::PathBuf;
 
@@ -43,8 +44,24 @@ fn mixed() -> Vec<(Labels, Rows)> {
     [(labels(&[("app", "api"), ("env", "prod")]), stream(10, 300))].into_iter().chain(small).collect()
 }
 
-fn write(streams: &[(Labels, Rows)]) -> Vec<u8> {
-    let info = ObjectInfo {
+/// JSON, logfmt and text, with every kind of hole and every code for numbers.
+fn structured() -> Vec<(Labels, Rows)> {
+    let stream = |app, line: &dyn Fn(u64, u64) -> String| {
+        let mut builder = RowsBuilder::default();
+        for i in 0..300u64 {
+            builder.push(Timestamp(DAY.start().0 + i as i64), line(i, xxhash_rust::xxh3::xxh3_64(&i.to_le_bytes())).as_bytes());
+        }
+        (labels(&[("app", app)]), builder.finish())
+    };
+    vec![
+        stream("json", &|i, any| format!(r#"{{"at":{},"http":{{"status":{},"id":"{any:016x}"}},"tags":["é"]}}"#, 9000 + i, 200 + any % 3)),
+        stream("logfmt", &|i, any| format!("left={} msg=\"done {}\" code={:08X}", 5000 - 7 * i, any % 5, any >> 32)),
+        stream("text", &|i, any| format!("10:{:02}:{:02} {} 10.0.0.{}", i / 60, i % 60, ["from", "to"][any as usize % 2], any >> 56)),
+    ]
+}
+
+fn info() -> ObjectInfo {
+    ObjectInfo {
         tenant: TenantId::parse("golden").expect("valid"),
         day: DAY,
         class: "default".into(),
@@ -52,9 +69,12 @@ fn write(streams: &[(Labels, Rows)]) -> Vec<u8> {
         generation: Generation(42),
         part: 1,
         replaces: vec!["golden/2026-01-15/incoming/old".into()],
-    };
-    let options = WriterOptions { level: 1, block_bytes: 8192, frame_bytes: 3000 };
-    let mut writer = ObjectWriter::new(info, options).expect("valid options").opened_at(Some(Timestamp(DAY.start().0 + 7)));
+    }
+}
+
+fn write(streams: &[(Labels, Rows)], columnar: bool) -> Vec<u8> {
+    let options = WriterOptions { level: 1, block_bytes: 8192, frame_bytes: 3000, columnar };
+    let mut writer = ObjectWriter::new(info(), options).expect("valid options").opened_at(Some(Timestamp(DAY.start().0 + 7)));
     streams.iter().for_each(|(labels, rows)| writer.add_stream(labels, rows).expect("in order"));
     writer.finish().expect("has rows").bytes.to_vec()
 }
@@ -65,8 +85,8 @@ fn path(name: &str) -> PathBuf {
 
 /// Checks that the writer makes the bytes that are kept.
 #[track_caller]
-fn check_written(name: &str, streams: &[(Labels, Rows)]) {
-    let written = write(streams);
+fn check_written(name: &str, streams: &[(Labels, Rows)], columnar: bool) {
+    let written = write(streams, columnar);
     if std::env::var_os("SKALD_WRITE_GOLDEN").is_some() {
         std::fs::write(path(name), &written).expect("the folder is there");
     }
@@ -76,9 +96,13 @@ fn check_written(name: &str, streams: &[(Labels, Rows)]) {
 /// Checks that an object holds these rows.
 #[track_caller]
 fn check(name: &str, streams: &[(Labels, Rows)]) {
-    let kept = std::fs::read(path(name)).expect("the file is there");
-    assert_eq!(verify_object(&kept.clone().into()), []);
-    let trailer = Trailer::parse(&kept, kept.len() as u64).expect("sound");
+    check_bytes(name, &std::fs::read(path(name)).expect("the file is there").into(), streams);
+}
+
+#[track_caller]
+fn check_bytes(name: &str, kept: &Bytes, streams: &[(Labels, Rows)]) -> Footer {
+    assert_eq!(verify_object(kept), []);
+    let trailer = Trailer::parse(kept, kept.len() as u64).expect("sound");
     let range = trailer.footer_range();
     let footer = Footer::parse(&trailer, &kept[range.start as usize..range.end as usize]).expect("sound");
     let range = footer.streams.range();
@@ -97,14 +121,27 @@ fn check(name: &str, streams: &[(Labels, Rows)]) {
         }
         assert_eq!(next, rows.len());
     }
+    footer
 }
 
 #[test]
 fn version_3_is_written_and_read_as_ever() {
-    for (name, streams) in [("v3-tiny.skald", tiny()), ("v3-mixed.skald", mixed())] {
-        check_written(name, &streams);
+    for (name, streams, columnar) in
+        [("v3-tiny.skald", tiny(), false), ("v3-mixed.skald", mixed(), false), ("v3-columnar.skald", structured(), true)]
+    {
+        check_written(name, &streams, columnar);
         check(name, &streams);
     }
+}
+
+#[test]
+fn objects_of_every_version_are_merged_into_columns() {
+    let kept =
+        ["v2-mixed.skald", "v3-tiny.skald", "v3-columnar.skald"].map(|name| (name, Bytes::from(std::fs::read(path(name)).expect("kept"))));
+    let inputs: Vec<_> = kept.iter().map(|(name, object)| JoinInput { name: (*name).into(), object }).collect();
+    let merged = join_objects(&inputs, info(), WriterOptions::dense()).expect("sound");
+    let footer = check_bytes("merged", &merged.bytes, &[mixed(), tiny(), structured()].concat());
+    assert!(footer.blocks.iter().all(|block| block.frames[0].extent.codec == Codec::Columnar));
 }
 
 #[test]

@@ -110,7 +110,12 @@ fn streams() -> Vec<(Labels, Rows)> {
 
 #[test]
 fn what_goes_in_comes_out() {
-    for options in [small_blocks(), WriterOptions::default(), WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1 }] {
+    for options in [
+        small_blocks(),
+        WriterOptions::default(),
+        WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1, columnar: false },
+        WriterOptions::dense(),
+    ] {
         let object = write(&streams(), options);
         assert_same(&read(&object.bytes).expect("just written"), &streams());
         assert_eq!(verify_object(&object.bytes), []);

@@ -284,6 +284,9 @@ settings! {
     pub struct CompactorConfig {
         /// Time between runs. Shorter merges, indexes and removes data objects sooner, and rewrites them more often.
         pub compaction_interval: Duration,
+        /// Whether merged objects store their lines as columns, which are smaller and faster to query. Switch it off while a release that cannot read
+        /// columns uses the same store.
+        pub columnar_lines: bool,
         /// Data objects of a tenant's day that the day's index does not cover, from which on it is built anew; 64MiB of them, or two of a day that is over, suffice as well. Fewer lets
         /// queries open fewer footers; more writes the index less often.
         pub index_min_objects: usize,

@@ -207,6 +207,7 @@ impl Default for CompactorConfig {
     fn default() -> Self {
         CompactorConfig {
             compaction_interval: Duration::from_secs(600),
+            columnar_lines: true,
             index_min_objects: 8,
             retention_size: None,
             retention_delete_delay: Duration::from_secs(24 * 3600),

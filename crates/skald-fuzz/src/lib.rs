@@ -6,6 +6,7 @@
 
 mod agent;
 mod case;
+mod columnar;
 mod config;
 mod frame;
 mod index;
@@ -50,6 +51,8 @@ pub const TARGETS: &[Target] = &[
     lines::PATTERN,
     object::OBJECT,
     object::PART,
+    columnar::LINES,
+    columnar::FRAME,
     index::FILE,
     index::PART,
     store::MANIFEST,

@@ -53,9 +53,9 @@ pub(crate) const PART: Target = Target {
 /// A small object of version 2, which is read for ever.
 const VERSION_2: &[u8] = include_bytes!("../../skald-block/tests/golden/v2-tiny.skald");
 
-const DAY: Day = Day(20_000);
+pub(crate) const DAY: Day = Day(20_000);
 
-fn info() -> ObjectInfo {
+pub(crate) fn info() -> ObjectInfo {
     ObjectInfo {
         tenant: TenantId::parse("t").expect("valid"),
         day: DAY,
@@ -99,13 +99,13 @@ fn object_of(apps: &[(&str, u64)]) -> Bytes {
     writer.finish().expect("has rows").bytes
 }
 
-fn footer(object: &Bytes) -> Result<(Trailer, Footer), FormatError> {
+pub(crate) fn footer(object: &Bytes) -> Result<(Trailer, Footer), FormatError> {
     let trailer = Trailer::parse(object, object.len() as u64)?;
     let range = trailer.footer_range();
     Ok((trailer, Footer::parse(&trailer, &object[range.start as usize..range.end as usize])?))
 }
 
-fn slice(object: &Bytes, range: std::ops::Range<u64>) -> Bytes {
+pub(crate) fn slice(object: &Bytes, range: std::ops::Range<u64>) -> Bytes {
     if range.end <= object.len() as u64 { object.slice(range.start as usize..range.end as usize) } else { Bytes::new() }
 }
 

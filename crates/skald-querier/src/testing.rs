@@ -111,6 +111,10 @@ impl World {
 
     /// Puts streams (in the order of their labels, rows of one day, by time) into an object, with blocks of so many bytes of lines.
     pub(crate) fn store(&mut self, tenant: &TenantId, streams: &[(Labels, Rows)], block_bytes: usize) {
+        self.store_with(tenant, streams, WriterOptions { block_bytes, ..WriterOptions::default() });
+    }
+
+    pub(crate) fn store_with(&mut self, tenant: &TenantId, streams: &[(Labels, Rows)], options: WriterOptions) {
         self.generations += 1;
         let at = GenerationPart { generation: Generation(self.generations), part: 0 };
         let first = streams.iter().find_map(|(_, rows)| rows.timestamps().first());
@@ -118,7 +122,7 @@ impl World {
         let (tenant, class) = (tenant.clone(), "default".to_owned());
         let name = ObjectName::incoming(TableId { tenant: tenant.clone(), day }, disk, at, &class);
         let info = ObjectInfo { tenant, day, class, disk, generation: at.generation, part: at.part, replaces: Vec::new() };
-        let mut writer = ObjectWriter::new(info, WriterOptions { block_bytes, ..WriterOptions::default() }).expect("a valid object");
+        let mut writer = ObjectWriter::new(info, options).expect("a valid object");
         streams.iter().for_each(|(labels, rows)| writer.add_stream(labels, rows).expect("rows in order"));
         let object = writer.finish().expect("it is small");
         futures::executor::block_on(self.catalog.publish(name, object)).expect("a new name");

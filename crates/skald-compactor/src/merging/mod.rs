@@ -18,9 +18,6 @@ use tracing::{info, warn};
 /// Merged objects that are published at once: for each manifest the whole index of the table is written anew.
 pub(crate) const MERGES_MAX: usize = 8;
 
-/// zstd level of objects that are not merged again. Objects take less room than by level 1, and are read faster.
-const LASTING_LEVEL: i32 = 7;
-
 /// Why objects of a table were not merged.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -135,14 +132,6 @@ impl Compactor {
         Ok(true)
     }
 
-    /// What is to stay is packed tighter: that takes longer, and is read faster ever after.
-    fn packing(&self, sources: &[Arc<DataObject>]) -> WriterOptions {
-        let bytes: u64 = sources.iter().map(|source| source.size).sum();
-        let is_over = sources.iter().all(|source| source.name.table.day < Day::of(self.seams.clock.now()));
-        let level = if is_over || bytes >= self.config.merged_size() { LASTING_LEVEL } else { WriterOptions::default().level };
-        WriterOptions { level, ..WriterOptions::default() }
-    }
-
     /// Puts merged objects in the place of their sources; the number of the manifest.
     pub(crate) async fn publish(&self, table: &Table, merges: &[Merge]) -> Result<u64, Failure> {
         let considered = considered(table, merges, |object| self.catalog.is_stored(object));
@@ -165,7 +154,8 @@ impl Compactor {
         sources: &[Arc<DataObject>],
         cleaner: Cleaner,
     ) -> Result<Option<(Option<EncodedObject>, Cleaner)>, Failure> {
-        match self.catalog.merge(sources, self.seams.spawner.as_ref(), self.packing(sources), cleaner).await {
+        let options = WriterOptions { columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
+        match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, cleaner).await {
             Ok(joined) => Ok(Some(joined)),
             Err(error) if error.culprit().is_some() => {
                 self.left_alone.lock().extend(error.culprit().map(str::to_owned));

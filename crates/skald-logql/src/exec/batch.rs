@@ -13,6 +13,8 @@ pub struct Batch<'a> {
     pub timestamps: &'a [i64],
     /// Lines, where [`Needs::lines`](super::Needs::lines) asks for them.
     pub lines: Option<Lines<'a>>,
+    /// What stages read in place of `lines`, where the [`Reduction`](super::Reduction) of the pipeline allows it.
+    pub reduced: Option<ReducedLines<'a>>,
     /// Structured metadata; a row without a name has the empty value.
     pub columns: &'a [Column],
     /// Row of the columns that is the batch's first.
@@ -30,7 +32,24 @@ pub struct Lines<'a> {
     pub ends: &'a [u32],
 }
 
+/// Lines without the fields that a pipeline does not use. Many rows share one.
+#[derive(Debug, Clone, Copy)]
+pub struct ReducedLines<'a> {
+    pub distinct: Lines<'a>,
+    /// By row, the number of its line.
+    pub ids: &'a [u32],
+}
+
 impl<'a> Lines<'a> {
+    /// Some consecutive lines.
+    pub fn slice(&self, rows: Range<usize>) -> Lines<'a> {
+        Lines { bytes: self.bytes, start: self.start_of(rows.start) as u32, ends: &self.ends[rows] }
+    }
+
+    pub fn selected_bytes(&self, selection: &Selection) -> u64 {
+        selection.runs(self.ends.len()).map(|run| self.byte_len(run) as u64).sum()
+    }
+
     /// Where line `row` begins.
     #[inline]
     pub fn start_of(&self, row: usize) -> usize {
@@ -58,18 +77,15 @@ impl<'a> Batch<'a> {
     /// All of `rows`.
     pub fn new(labels: &'a Labels, rows: &'a Rows) -> Self {
         let lines = Lines { bytes: rows.line_bytes(), start: 0, ends: rows.line_ends() };
-        Batch { labels, timestamps: rows.timestamps(), lines: Some(lines), columns: rows.columns(), column_offset: 0 }
+        Batch { labels, timestamps: rows.timestamps(), lines: Some(lines), reduced: None, columns: rows.columns(), column_offset: 0 }
     }
 
     /// Some consecutive rows of this batch.
     pub fn slice(&self, rows: Range<usize>) -> Batch<'a> {
-        let lines = self.lines.map(|lines| Lines {
-            bytes: lines.bytes,
-            start: if rows.start == 0 { lines.start } else { lines.ends[rows.start - 1] },
-            ends: &lines.ends[rows.clone()],
-        });
+        let lines = self.lines.map(|lines| lines.slice(rows.clone()));
+        let reduced = self.reduced.map(|reduced| ReducedLines { ids: &reduced.ids[rows.clone()], ..reduced });
         let column_offset = self.column_offset + rows.start;
-        Batch { timestamps: &self.timestamps[rows], lines, column_offset, ..*self }
+        Batch { timestamps: &self.timestamps[rows], lines, reduced, column_offset, ..*self }
     }
 
     pub fn len(&self) -> usize {
@@ -84,6 +100,9 @@ impl<'a> Batch<'a> {
     /// Line of `row`, empty without lines or where only their lengths are known.
     #[inline]
     pub(crate) fn line(&self, row: usize) -> &'a [u8] {
+        if let Some(ReducedLines { distinct, ids }) = &self.reduced {
+            return distinct.line(ids[row] as usize);
+        }
         self.lines.filter(|lines| !lines.bytes.is_empty()).map_or(&[][..], |lines| lines.line(row))
     }
 }
@@ -141,8 +160,11 @@ impl Selection {
     }
 
     /// The rows for which `keep` holds.
-    pub(crate) fn filter(&self, len: usize, mut keep: impl FnMut(usize) -> bool) -> Selection {
-        Selection::Rows(self.iter(len).filter(|row| keep(*row)).map(|row| row as u32).collect())
+    pub fn filter(&self, len: usize, mut keep: impl FnMut(usize) -> bool) -> Selection {
+        Selection::Rows(match self {
+            Selection::All => (0..len as u32).filter(|row| keep(*row as usize)).collect(),
+            Selection::Rows(rows) => rows.iter().copied().filter(|row| keep(*row as usize)).collect(),
+        })
     }
 }
 
@@ -178,7 +200,7 @@ mod tests {
     fn lines_of_known_length_and_unknown_bytes_are_empty() {
         let labels = Labels::from_pairs([("a", "b")]).expect("one label");
         let lines = Lines { bytes: &[], start: 3, ends: &[5, 9] };
-        let batch = Batch { labels: &labels, timestamps: &[1, 2], lines: Some(lines), columns: &[], column_offset: 0 };
+        let batch = Batch { labels: &labels, timestamps: &[1, 2], lines: Some(lines), reduced: None, columns: &[], column_offset: 0 };
         assert_eq!((batch.line(1), lines.line_len(1)), (&[][..], 4));
     }
 }

@@ -136,6 +136,19 @@ pub(super) struct Failure {
     error: String,
 }
 
+/// What the stages make of an entry.
+#[derive(Clone, Copy)]
+enum Fate {
+    Unknown,
+    Dropped,
+    /// It carries an error that fails the query.
+    Failed,
+    Counted {
+        series: usize,
+        value: f64,
+    },
+}
+
 /// How rows find their series when no label is left to work out row by row.
 enum Keying<'a> {
     /// All rows are of one series.
@@ -189,9 +202,9 @@ impl LeafState {
         Ok(stats)
     }
 
-    /// False when metadata and labels alone keep all these rows out; the lines of `batch` need not be there.
-    pub fn rows_can_match(&self, batch: &Batch<'_>, selection: &Selection) -> bool {
-        self.leaf.pipeline.rows_can_match(batch, selection)
+    /// The selected rows that may count; the lines of `batch` need not be there.
+    pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        self.leaf.pipeline.rows_wanted(batch, selection)
     }
 
     /// Counts rows that are all of the series of the stream's labels.
@@ -285,40 +298,53 @@ impl LeafState {
         let columns = leaf.pipeline.columns(batch.columns);
         let windows = self.windows;
         let mut cursor = SpanCursor::new(&windows);
-        let mut stream_series = None;
-        let mut matched = 0;
-        for row in selected.iter(batch.len()) {
+        let (mut stream_series, mut matched) = (None, 0);
+        // Rows that share a reduced line share their fate, unless something else of them is looked at. A profile is to see every row.
+        let is_by_line = columns.is_empty() && leaf.pipeline.ignores_timestamps() && self.scratch.profile.is_none();
+        let shared = batch.reduced.filter(|_| is_by_line);
+        let mut fates = vec![Fate::Unknown; shared.map_or(0, |reduced| reduced.distinct.ends.len())];
+        selected.iter(batch.len()).try_for_each(|row| {
+            let own = &mut Fate::Unknown;
+            let fate = shared.map_or(own, |reduced| &mut fates[reduced.ids[row] as usize]);
+            if matches!(fate, Fate::Dropped) {
+                return Ok(());
+            }
             let span = cursor.span(batch.timestamps[row]);
             if span.is_empty() {
-                continue;
+                return Ok(());
             }
-            self.scratch.row.begin_next();
-            self.scratch.row.add_row_metadata(batch, &columns, row);
-            if !leaf.pipeline.run_steps(first, Origin { line: batch.line(row), timestamp: batch.timestamps[row] }, &mut self.scratch) {
-                continue;
+            if matches!(fate, Fate::Unknown | Fate::Failed) {
+                self.scratch.row.begin_next();
+                self.scratch.row.add_row_metadata(batch, &columns, row);
+                *fate = self.fate(&leaf, first, Origin { line: batch.line(row), timestamp: batch.timestamps[row] }, &mut stream_series)?;
             }
-            let mut value = 0.0;
-            if let Some(unwrap) = &leaf.unwrap {
-                match unwrap.value(&mut self.scratch.row) {
-                    Some(unwrapped) => value = unwrapped,
-                    None => continue,
+            matched += u64::from(!matches!(fate, Fate::Dropped));
+            match (*fate, leaf.value) {
+                (Fate::Counted { series, value }, LeafValue::Folded(fold)) => {
+                    self.nested += self.samples[series].add(fold, span, value, batch.timestamps[row]);
                 }
+                (Fate::Counted { series, .. }, _) => self.add(series, span, 1, self.line_len(batch, row)),
+                (Fate::Unknown | Fate::Dropped | Fate::Failed, _) => {}
             }
-            matched += 1;
-            if self.fail(batch.timestamps[row]) {
-                continue;
-            }
-            let series = if self.scratch.row.is_stream_only() {
-                known(&mut stream_series, || self.current_series())?
-            } else {
-                self.current_series()?
-            };
-            match leaf.value {
-                LeafValue::Folded(fold) => self.nested += self.samples[series].add(fold, span, value, batch.timestamps[row]),
-                _ => self.add(series, span, 1, self.line_len(batch, row)),
-            }
-        }
+            Ok(())
+        })?;
         Ok(matched)
+    }
+
+    /// Runs the steps from `first` on over the entry in `scratch`.
+    fn fate(&mut self, leaf: &RangeLeaf, first: usize, entry: Origin<'_>, stream_series: &mut Option<usize>) -> Result<Fate, EvalError> {
+        if !leaf.pipeline.run_steps(first, entry, &mut self.scratch) {
+            return Ok(Fate::Dropped);
+        }
+        let Some(value) = leaf.unwrap.as_ref().map_or(Some(0.0), |unwrap| unwrap.value(&mut self.scratch.row)) else {
+            return Ok(Fate::Dropped);
+        };
+        if self.fail(entry.timestamp) {
+            return Ok(Fate::Failed);
+        }
+        let series =
+            if self.scratch.row.is_stream_only() { known(stream_series, || self.current_series())? } else { self.current_series()? };
+        Ok(Fate::Counted { series, value })
     }
 
     /// Notes the error of the current entry, unless errors are counted.

@@ -26,6 +26,7 @@ pub(crate) struct LineMatcher {
     negated: bool,
     /// Any of them may match. Empty matches every line.
     tests: Vec<LineTest>,
+    /// What a line holds that one of the tests matches.
     probe: Probe,
 }
 
@@ -81,13 +82,18 @@ impl LineMatcher {
                 (LineOperand::Text(text), LineOp::Pattern | LineOp::NotPattern) => parts.add_pattern(text)?,
             }
         }
-        let probe = if negated || parts.is_empty() { Probe::ANYTHING } else { Probe::any(parts.probes.clone()) };
+        let probe = if parts.is_empty() { Probe::ANYTHING } else { Probe::any(parts.probes.clone()) };
         Ok(LineMatcher { negated, tests: parts.into_tests()?, probe })
     }
 
     /// What a matching line must hold.
     pub(crate) fn probe(&self) -> &Probe {
-        &self.probe
+        if self.negated { const { &Probe::ANYTHING } } else { &self.probe }
+    }
+
+    /// What a line must hold to be dropped.
+    pub(crate) fn excluded(&self) -> &Probe {
+        if self.negated { &self.probe } else { const { &Probe::ANYTHING } }
     }
 
     /// Whether every line passes.

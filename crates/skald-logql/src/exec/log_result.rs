@@ -101,18 +101,7 @@ impl LogCollector {
     pub fn add_batch(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Stats {
         let request = Arc::clone(&self.request);
         let mut scratch = std::mem::take(&mut self.scratch);
-        let (horizon, times) = (self.horizon(), self.times.clone());
-        let useful = |row: usize| {
-            let at = Timestamp(batch.timestamps[row]);
-            request.range.contains(at)
-                && !horizon.is_some_and(|horizon| request.is_beyond(at, horizon))
-                && times.as_ref().is_none_or(|times| times.binary_search(&at).is_ok())
-        };
-        let selected = if *selection == Selection::All && (0..batch.len()).all(useful) {
-            Selection::All
-        } else {
-            selection.filter(batch.len(), useful)
-        };
+        let selected = self.in_time(batch, selection);
         let stream = batch.labels.fingerprint().0;
         let sorted = batch.timestamps.is_sorted();
         let stats = request.pipeline.run(batch, &selected, request.direction, &mut scratch, &mut |entry| {
@@ -126,9 +115,28 @@ impl LogCollector {
         stats
     }
 
-    /// False when metadata and labels alone keep all these rows out; the lines of `batch` need not be there.
-    pub fn rows_can_match(&self, batch: &Batch<'_>, selection: &Selection) -> bool {
-        self.request.pipeline.rows_can_match(batch, selection)
+    /// The selected rows that may enter; the lines of `batch` need not be there.
+    pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        let LogRequest { pipeline, direction, limit, .. } = &*self.request;
+        let wanted = pipeline.rows_wanted(batch, &self.in_time(batch, selection));
+        let beyond = wanted.len(batch.len()).saturating_sub(*limit);
+        if beyond == 0 || self.times.is_some() || !pipeline.passes_everything() || !batch.timestamps.is_sorted() {
+            return wanted;
+        }
+        let first = if *direction == Direction::Forward { 0 } else { beyond };
+        Selection::Rows(wanted.iter(batch.len()).skip(first).take(*limit).map(|row| row as u32).collect())
+    }
+
+    /// The selected rows whose time is asked for, and is not beyond the horizon.
+    fn in_time(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        let (request, horizon) = (&self.request, self.horizon());
+        let useful = |row: usize| {
+            let at = Timestamp(batch.timestamps[row]);
+            request.range.contains(at)
+                && !horizon.is_some_and(|horizon| request.is_beyond(at, horizon))
+                && self.times.as_ref().is_none_or(|times| times.binary_search(&at).is_ok())
+        };
+        if *selection == Selection::All && (0..batch.len()).all(useful) { Selection::All } else { selection.filter(batch.len(), useful) }
     }
 
     /// What is limited by itself, and to how many entries.

@@ -13,7 +13,7 @@ use super::profile::{Profile, ProfileClock};
 use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
 use super::text_parser::{PatternParser, RegexpParser};
 use super::unpack;
-use super::{Direction, ImpliedFilter, StreamTest};
+use super::{Direction, ImpliedFilter, Reduction, StreamTest};
 use crate::template::Template;
 use skald_model::{Column, Labels, Timestamp};
 use std::collections::BTreeSet;
@@ -181,6 +181,7 @@ pub(crate) struct PipelineParts {
     pub(crate) hints: Hints,
     pub(crate) needs: Needs,
     pub(crate) probe: Probe,
+    pub(crate) reduction: Reduction,
     pub(crate) stream_tests: Vec<StreamTest>,
     /// How many of the first steps are filters that columns may decide.
     pub(crate) by_column: usize,
@@ -278,6 +279,11 @@ impl Pipeline {
         &self.parts.needs
     }
 
+    /// What may be left out of lines.
+    pub fn reduction(&self) -> &Reduction {
+        &self.parts.reduction
+    }
+
     /// What every entry that passes satisfies.
     pub fn block_probe(&self) -> &Probe {
         &self.parts.probe
@@ -338,9 +344,30 @@ impl Pipeline {
         &self.parts.hints
     }
 
-    /// False when columns alone keep all these rows from passing; lines need not be there.
-    pub(crate) fn rows_can_match(&self, batch: &Batch<'_>, selection: &Selection) -> bool {
-        self.parts.by_column == 0 || !self.select_by_column(batch, selection, &mut None).0.is_empty(batch.len())
+    /// The selected rows that columns, and reduced lines where the batch has them, do not keep from passing. Lines need not be there.
+    pub(crate) fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        let (Some(reduced), Some(fields)) = (&batch.reduced, self.parts.reduction.fields()) else {
+            return self.select_by_column(batch, selection, &mut None).0;
+        };
+        let mut columns = self.columns(batch.columns);
+        columns.retain(|at| fields.sees_metadata(batch.columns[*at].name()));
+        let (mut scratch, mut known) = (Scratch::default(), vec![None; reduced.distinct.ends.len()]);
+        scratch.row.begin(batch.labels);
+        let mut passes = |row: usize| {
+            scratch.row.begin_next();
+            scratch.row.add_row_metadata(batch, &columns, row);
+            let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row] };
+            self.parts.steps[..fields.steps].iter().all(|step| self.run_step(step, entry, &mut scratch))
+        };
+        if !columns.is_empty() {
+            return selection.filter(batch.len(), passes);
+        }
+        selection.filter(batch.len(), |row| *known[reduced.ids[row] as usize].get_or_insert_with(|| passes(row)))
+    }
+
+    /// Whether entries with equal lines and metadata come out equal, whatever their timestamps are.
+    pub(crate) fn ignores_timestamps(&self) -> bool {
+        !self.parts.steps.iter().any(|step| matches!(step, Step::LineFormat(_) | Step::LabelFormat(_)))
     }
 
     /// The rows that pass what can be decided column by column, and the first step that is left to decide row by row.
@@ -348,7 +375,7 @@ impl Pipeline {
         assert!(batch.lines.is_some() || self.parts.needs.lines == LineNeed::None, "lines are there where they are needed");
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
-        if let Some(lines) = &batch.lines {
+        if let (Some(lines), None) = (&batch.lines, &batch.reduced) {
             let implied = self.parts.implied.iter().map(|implied| implied.for_batch(batch));
             for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
                 if selection.is_empty(len) {
@@ -552,8 +579,7 @@ impl Pipeline {
     pub(crate) fn stats(&self, batch: &Batch<'_>, selection: &Selection) -> Stats {
         let len = batch.len();
         let lines = batch.lines.filter(|_| self.reads_entries());
-        let bytes = |lines: super::Lines<'_>| selection.runs(len).map(|run| lines.byte_len(run) as u64).sum();
-        Stats { rows: selection.len(len) as u64, matched: 0, line_bytes: lines.map_or(0, bytes) }
+        Stats { rows: selection.len(len) as u64, matched: 0, line_bytes: lines.map_or(0, |lines| lines.selected_bytes(selection)) }
     }
 
     /// Places of the columns that are needed.

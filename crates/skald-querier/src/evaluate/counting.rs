@@ -105,8 +105,8 @@ impl State for MetricState {
         self.0.add_batch(batch, selection)
     }
 
-    fn rows_can_match(&self, batch: &Batch<'_>, selection: &Selection) -> bool {
-        self.0.rows_can_match(batch, selection)
+    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        self.0.rows_wanted(batch, selection)
     }
 
     fn heap_bytes(&self) -> usize {

@@ -1,14 +1,14 @@
 //! Leaves out blocks that cannot hold what a query looks for.
 
-use crate::evaluate::Outcome;
+use crate::evaluate::{Outcome, Reading};
 use crate::request::error::QueryError;
 use crate::sources::fetch::BlockRef;
 use crate::sources::reader::Reader;
 use crate::sources::tables::OPEN_MAX;
 use crate::sources::unit::{Unit, UnitRun};
 use futures::{StreamExt, TryStreamExt};
-use skald_block::{BlockSet, FilterQuery};
-use skald_logql::exec::Probe;
+use skald_block::{BlockSet, FilterQuery, Syntax};
+use skald_logql::exec::{FieldParser, FieldUse, Probe};
 use skald_runtime::chain;
 use skald_store::OpenObject;
 use std::collections::HashMap;
@@ -20,8 +20,18 @@ const STEPS_PER_UNIT: usize = 4;
 const BLOCKS_PER_STEP: usize = 256;
 
 /// The units that may have a match. A filter that cannot be read passes everything: it costs time, not entries.
-pub(crate) async fn skip_blocks(reader: &Reader, units: Vec<Unit>, probe: &Probe, outcome: &mut Outcome) -> Result<Vec<Unit>, QueryError> {
+pub(crate) async fn skip_blocks(
+    reader: &Reader,
+    mut units: Vec<Unit>,
+    reading: &Reading,
+    outcome: &mut Outcome,
+) -> Result<Vec<Unit>, QueryError> {
     outcome.stats.blocks_matched += units.iter().filter(|unit| matches!(unit, Unit::Block { .. })).count() as u64;
+    if let Some(fields) = reading.reduction.fields() {
+        let is_ruled_out = |unit: &mut Unit| matches!(unit, Unit::Block { block, runs } if !can_pass(block, runs, fields));
+        outcome.stats.blocks_skipped += units.extract_if(.., is_ruled_out).count() as u64;
+    }
+    let probe = &reading.probe;
     if probe.is_anything() {
         return Ok(units);
     }
@@ -38,6 +48,21 @@ pub(crate) async fn skip_blocks(reader: &Reader, units: Vec<Unit>, probe: &Probe
     let units: Vec<Unit> = units.into_iter().zip(asked).filter(|(unit, asked)| passes(unit, *asked)).map(|(unit, _)| unit).collect();
     outcome.stats.blocks_skipped += (before - units.len()) as u64;
     Ok(units)
+}
+
+/// False when the smallest and largest values of a block's fields keep all these runs from passing.
+fn can_pass(block: &BlockRef, runs: &[UnitRun], fields: &FieldUse) -> bool {
+    let Some(ranges) = &block.entry().ranges else { return true };
+    fields.can_pass(|parser, name| {
+        let is_taken = block.entry().columns_named(name).next().is_some() || runs.iter().any(|run| run.labels.get(name).is_some());
+        ranges.get(if parser == FieldParser::Json { Syntax::Json } else { Syntax::Logfmt }, name).filter(|_| !is_taken)
+    })
+}
+
+/// What a row of these runs must hold to satisfy a probe.
+pub(super) fn query_for(block: &BlockRef, runs: &[UnitRun], probe: &Probe) -> FilterQuery {
+    let names = probe.metadata_names();
+    Question::new(block, runs, &names).filter_query(probe, &names)
 }
 
 /// The units, by unit the number of what is asked of its object's filters, and all that is asked.

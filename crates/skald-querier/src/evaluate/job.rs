@@ -1,19 +1,20 @@
 //! Fetched units, evaluated on the CPU pool into states that the jobs of one evaluation share.
 
+use super::block::{DecodedBlock, FrameLines, Share};
 use super::lent::{Lent, selection};
 use super::state::{Evaluation, State};
-use super::{Laziness, Outcome};
+use super::{Laziness, Outcome, Reading, columnar};
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
 use crate::request::work::Work;
-use crate::sources::fetch::{BlockColumns, BlockRef, FramesOf, RawBlock};
+use crate::sources::fetch::{FramesOf, RawBlock};
 use crate::sources::unit::{Unit, UnitRun};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use skald_block::{Decoder, FrameEntry};
-use skald_logql::exec::{Batch, LineNeed, Lines, Needs};
+use skald_block::{Codec, Decoder, FrameEntry, Text};
+use skald_logql::exec::{Batch, LineNeed, Needs};
 use skald_model::Timestamp;
 use skald_runtime::chain;
 use skald_store::ReadError;
@@ -29,8 +30,7 @@ pub(super) struct Shared<E: Evaluation> {
     parts: Mutex<FxHashMap<usize, OpenPart<E::State>>>,
     /// Decoders that no job uses; they keep their buffers.
     decoders: Mutex<Vec<Decoder>>,
-    needs: Needs,
-    laziness: Laziness,
+    how: Reading,
     work: Work,
     /// What the states hold.
     held: Mutex<Held>,
@@ -56,40 +56,18 @@ fn open_parts<E: Evaluation>(evaluation: &E, units: &[Unit]) -> FxHashMap<usize,
     parts
 }
 
-/// A block whose frames are still to be read.
-pub(super) struct LazyBlock {
-    pub(super) block: BlockRef,
-    runs: Vec<UnitRun>,
-    /// Those whose rows can match.
-    frames: Vec<FrameEntry>,
-    columns: BlockColumns,
-    /// What the columns were decoded of, which keeps both counted.
-    _raw: RawBlock,
-}
-
-impl LazyBlock {
-    /// Frames that hold rows of the runs, with the times of those rows.
-    pub(super) fn frames(&self) -> impl Iterator<Item = (Timestamp, Timestamp, FrameEntry)> {
-        self.frames.iter().filter_map(|frame| {
-            let of_runs = self.runs.iter().map(|run| intersect(run.run.row_range(), frame.row_range())).filter(|rows| !rows.is_empty());
-            let spans = of_runs.map(|rows| (self.columns.timestamps[rows.start], self.columns.timestamps[rows.end - 1]));
-            let (min, max) = spans.reduce(|one, two| (one.0.min(two.0), one.1.max(two.1)))?;
-            Some((Timestamp(min), Timestamp(max), *frame))
-        })
-    }
-}
+/// A block, and those of its frames that are still to be read.
+pub(super) type LazyBlock = (DecodedBlock, Vec<FrameEntry>);
 
 impl<E: Evaluation> Shared<E> {
-    /// For jobs that read `units` as `reading` says; `outcome` is what was done before them.
-    pub(super) fn new(evaluation: Arc<E>, units: &[Unit], reading: (Needs, Laziness), work: &Work, outcome: Outcome) -> Self {
-        let (needs, laziness) = reading;
+    /// For jobs that read `units` as `how` says; `outcome` is what was done before them.
+    pub(super) fn new(evaluation: Arc<E>, units: &[Unit], how: Reading, work: &Work, outcome: Outcome) -> Self {
         Shared {
             parts: Mutex::new(open_parts(evaluation.as_ref(), units)),
             evaluation,
             states: Mutex::default(),
             decoders: Mutex::default(),
-            needs,
-            laziness,
+            how,
             work: work.clone(),
             held: Mutex::new(work.budget().hold_nothing()),
             outcome: Mutex::new(outcome),
@@ -110,11 +88,11 @@ impl<E: Evaluation> Shared<E> {
     }
 
     pub(super) fn needs(&self) -> &Needs {
-        &self.needs
+        &self.how.needs
     }
 
     pub(super) fn laziness(&self) -> Laziness {
-        self.laziness
+        self.how.laziness
     }
 
     /// Whether nothing between two times can change the result any more.
@@ -127,7 +105,7 @@ impl<E: Evaluation> Shared<E> {
     }
 
     pub(super) fn is_lazy(&self) -> bool {
-        self.laziness != Laziness::Whole && self.needs.lines == LineNeed::Bytes
+        self.laziness() != Laziness::Whole && self.needs().lines == LineNeed::Bytes
     }
 
     /// Rows whose lines are read together with the other columns: none, when frames are read one by one.
@@ -199,39 +177,23 @@ impl<E: Evaluation> Shared<E> {
                     }
                     (Unit::Block { block, runs }, Some(raw)) => {
                         let timer = self.work.time(Step::Decode);
-                        let decoded = raw.decode(decoder, block.entry(), &self.needs, &FramesOf(&[]));
-                        let decoded = decoded.and_then(|columns| {
-                            let (frames, others) = self.frames_that_match(&state.state, &block, &runs, &columns);
-                            let mut lines: Vec<(FrameEntry, Vec<u8>)> = others.into_iter().map(|frame| (frame, Vec::new())).collect();
-                            if !self.is_lazy() {
-                                let rows = self.rows_at_once(&runs);
-                                let len = |frame: &FrameEntry| FramesOf(&rows).bytes_of(frame, &columns.line_ends);
-                                for frame in &frames {
-                                    lines.push((*frame, raw.decode_frame(decoder, frame, len(frame))?));
-                                }
-                            }
-                            Ok((columns, frames, lines))
-                        });
+                        let decoded = raw.decode(decoder, block.entry(), self.needs(), &FramesOf(&[]));
                         drop(timer);
-                        match decoded {
-                            Ok((columns, frames, lines)) => {
-                                let _timer = self.work.time(Step::Evaluate);
-                                stats.blocks_read += 1;
-                                if self.needs.lines != LineNeed::Bytes {
-                                    add_runs(state, &columns, &runs, &mut stats)?;
-                                }
-                                for (frame, lines) in &lines {
-                                    add_frame(state, &columns, &runs, frame, lines, &mut stats)?;
-                                }
-                                if self.is_lazy() {
-                                    lazy.push(LazyBlock { block, runs, frames, columns, _raw: raw });
-                                }
-                            }
-                            Err(error) => {
-                                is_readable = false;
-                                self.warn(&block.damaged(error));
+                        let Ok(columns) = decoded.map_err(|error| self.warn(&block.damaged(error))) else {
+                            is_readable = false;
+                            return Ok(());
+                        };
+                        stats.blocks_read += 1;
+                        let (block, mut later) = (DecodedBlock { block, runs, columns, raw }, Vec::new());
+                        for frame in &block.block.entry().frames {
+                            let shares = self.shares(&block, frame, &state.state);
+                            if self.is_lazy() && shares.iter().any(|share| share.wanted_len() > 0) {
+                                later.push(*frame);
+                            } else {
+                                is_readable &= self.add_frame(state, decoder, (&block, frame, &block.raw), shares, &mut stats)?;
                             }
                         }
+                        lazy.extend((!later.is_empty()).then_some((block, later)));
                     }
                     (Unit::Block { .. }, None) => {}
                 }
@@ -243,108 +205,50 @@ impl<E: Evaluation> Shared<E> {
         Ok(lazy)
     }
 
-    /// The frames that hold rows of the runs: first those whose lines matter, then those of which metadata keeps every row out.
-    fn frames_that_match(
-        &self,
-        state: &E::State,
-        block: &BlockRef,
-        runs: &[UnitRun],
-        columns: &BlockColumns,
-    ) -> (Vec<FrameEntry>, Vec<FrameEntry>) {
-        let rows_of = |run: &UnitRun, frame: &FrameEntry| intersect(run.run.row_range(), frame.row_range());
-        let is_read = |frame: &&FrameEntry| self.needs.lines == LineNeed::Bytes && runs.iter().any(|run| !rows_of(run, frame).is_empty());
-        block.entry().frames.iter().filter(is_read).partition(|frame| {
-            runs.iter().any(|run| {
-                let rows = rows_of(run, frame);
-                !rows.is_empty() && state.rows_can_match(&batch(columns, run, rows.clone(), None), &run.selection(&rows))
-            })
-        })
-    }
-
-    pub(super) fn evaluate_frame(&self, block: &LazyBlock, frame: &FrameEntry, raw: &RawBlock) -> Result<(), QueryError> {
+    /// Evaluates a frame that was fetched by itself.
+    pub(super) fn evaluate_frame(&self, block: &DecodedBlock, frame: &FrameEntry, raw: &RawBlock) -> Result<(), QueryError> {
         let mut stats = QueryStats::default();
-        let rows: Vec<Range<usize>> = block.runs.iter().map(|run| run.run.row_range()).collect();
-        let len = FramesOf(&rows).bytes_of(frame, &block.columns.line_ends);
-        let decode = |decoder: &mut Decoder| {
-            let _timer = self.work.time(Step::Decode);
-            raw.decode_frame(decoder, frame, len)
-        };
-        let damaged = self.with_state(None, |state, decoder| match decode(decoder) {
-            Ok(lines) => {
-                let _timer = self.work.time(Step::Evaluate);
-                add_frame(state, &block.columns, &block.runs, frame, &lines, &mut stats).map(|()| None)
-            }
-            Err(error) => Ok(Some(block.block.damaged(error))),
+        self.with_state(None, |state, decoder| {
+            let shares = self.shares(block, frame, &state.state);
+            self.add_frame(state, decoder, (block, frame, raw), shares, &mut stats)
         })?;
         self.outcome.lock().stats.add(&stats);
-        damaged.iter().for_each(|error| self.warn(error));
         Ok(())
     }
-}
 
-fn intersect(a: Range<usize>, b: Range<usize>) -> Range<usize> {
-    a.start.max(b.start)..a.end.min(b.end).max(a.start.max(b.start))
-}
-
-/// Evaluates the runs of a block whose lines are not needed.
-fn add_runs<S: State>(state: &mut Lent<'_, S>, columns: &BlockColumns, runs: &[UnitRun], stats: &mut QueryStats) -> Result<(), QueryError> {
-    for run in runs {
-        let rows = run.run.row_range();
-        let lines = (!columns.line_ends.is_empty()).then(|| line_bounds(columns, rows.clone()));
-        add_rows(state, columns, run, rows, lines, stats)?;
+    fn shares<'a>(&self, block: &'a DecodedBlock, frame: &FrameEntry, state: &E::State) -> Vec<Share<'a>> {
+        if self.needs().lines == LineNeed::Bytes { block.wanted_shares(frame, state) } else { block.shares(frame).collect() }
     }
-    Ok(())
-}
 
-/// Bounds of lines whose bytes are not there: only their lengths are known.
-fn line_bounds(columns: &BlockColumns, rows: Range<usize>) -> Lines<'_> {
-    let start = if rows.start == 0 { 0 } else { columns.line_ends[rows.start - 1] };
-    Lines { bytes: &[], start, ends: &columns.line_ends[rows] }
-}
-
-fn add_frame<S: State>(
-    state: &mut Lent<'_, S>,
-    columns: &BlockColumns,
-    runs: &[UnitRun],
-    frame: &FrameEntry,
-    lines: &[u8],
-    stats: &mut QueryStats,
-) -> Result<(), QueryError> {
-    let ends = columns.frame_line_ends(frame);
-    let first = frame.first_row as usize;
-    for run in runs {
-        let rows = intersect(run.run.row_range(), frame.row_range());
-        if rows.is_empty() {
-            continue;
-        }
-        let start = if rows.start == first { 0 } else { ends[rows.start - first - 1] };
-        let of_rows = Lines { bytes: lines, start, ends: &ends[rows.start - first..rows.end - first] };
-        add_rows(state, columns, run, rows, Some(of_rows), stats)?;
+    /// Decodes the lines that are needed of a frame and evaluates its rows. False, with a warning, where it is damaged.
+    fn add_frame(
+        &self,
+        state: &mut Lent<'_, E::State>,
+        decoder: &mut Decoder,
+        (block, frame, raw): (&DecodedBlock, &FrameEntry, &RawBlock),
+        mut shares: Vec<Share<'_>>,
+        stats: &mut QueryStats,
+    ) -> Result<bool, QueryError> {
+        let timer = self.work.time(Step::Decode);
+        let last = shares.iter().filter_map(|share| Some(share.rows.start + share.wanted.iter(share.rows.len()).next_back()?)).max();
+        let last = last.filter(|_| self.needs().lines == LineNeed::Bytes);
+        let bytes: u64 = last.map_or(0, |_| shares.iter().map(|share| block.wanted_bytes(share)).sum());
+        let lines = match last {
+            None => Ok(FrameLines::None),
+            Some(_) if frame.extent.codec == Codec::Columnar => decoder
+                .columnar(frame, raw.part(&frame.extent))
+                .and_then(|stored| columnar::read(stored, (block, frame), &mut shares, &self.how, &state.state)),
+            Some(last) => raw
+                .decode_frame(decoder, frame, (block.columns.line_ends[last] - frame.line_start) as usize)
+                .map(|bytes| FrameLines::Text(Text { bytes, ends: block.columns.frame_line_ends(frame) })),
+        };
+        drop(timer);
+        let Ok(lines) = lines.map_err(|error| self.warn(&block.block.damaged(error))) else { return Ok(false) };
+        let _timer = self.work.time(Step::Evaluate);
+        stats.object_bytes += bytes;
+        shares.iter().try_for_each(|share| block.add(state, share, (frame, &lines), stats))?;
+        Ok(true)
     }
-    Ok(())
-}
-
-fn add_rows<S: State>(
-    state: &mut Lent<'_, S>,
-    columns: &BlockColumns,
-    run: &UnitRun,
-    rows: Range<usize>,
-    lines: Option<Lines<'_>>,
-    stats: &mut QueryStats,
-) -> Result<(), QueryError> {
-    let order = (run.order.0, run.order.1 + (rows.start - run.run.first_row as usize) as u64);
-    let selection = run.selection(&rows);
-    let found = state.add(&batch(columns, run, rows, lines), &selection, order)?;
-    stats.object_lines += found.rows;
-    stats.object_bytes += found.line_bytes;
-    stats.post_filter_lines += found.matched;
-    Ok(())
-}
-
-/// Rows of a run, by their numbers in the block.
-fn batch<'a>(columns: &'a BlockColumns, run: &'a UnitRun, rows: Range<usize>, lines: Option<Lines<'a>>) -> Batch<'a> {
-    let column_offset = rows.start;
-    Batch { labels: &run.labels, timestamps: &columns.timestamps[rows], lines, columns: &columns.columns, column_offset }
 }
 
 #[cfg(test)]

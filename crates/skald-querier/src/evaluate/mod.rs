@@ -1,5 +1,7 @@
 //! From sources to states: which blocks to read, and their evaluation on the CPU pool.
 
+mod block;
+mod columnar;
 pub(crate) mod counting;
 pub(crate) mod deleted;
 mod filter;
@@ -12,7 +14,7 @@ pub(crate) mod thin;
 
 use crate::request::stats::QueryStats;
 use crate::sources::Sources;
-use skald_logql::exec::{Needs, Probe};
+use skald_logql::exec::{Needs, Pipeline, Probe, Reduction};
 
 /// What an evaluation did, beside its states.
 #[derive(Default)]
@@ -23,9 +25,21 @@ pub(crate) struct Outcome {
 
 /// How units are to be read.
 pub(crate) struct Reading {
-    pub(crate) needs: Needs,
-    pub(crate) probe: Probe,
-    pub(crate) laziness: Laziness,
+    needs: Needs,
+    probe: Probe,
+    reduction: Reduction,
+    laziness: Laziness,
+}
+
+impl Reading {
+    pub(crate) fn of(pipeline: &Pipeline, laziness: Laziness) -> Self {
+        Reading {
+            needs: pipeline.needs().clone(),
+            probe: pipeline.block_probe().clone(),
+            reduction: pipeline.reduction().clone(),
+            laziness,
+        }
+    }
 }
 
 /// Whether blocks are read whole, or frame by frame until the state is settled: for queries that want few rows and filter none.

@@ -48,12 +48,11 @@ impl Reader {
         evaluation: Arc<E>,
     ) -> Result<(Vec<E::State>, Outcome), QueryError> {
         use futures::TryStreamExt;
-        let Reading { needs, probe, laziness } = reading;
         let mut outcome = Outcome::default();
         let timer = self.work.time(Step::Filters);
-        let units = filter::skip_blocks(self, units, &probe, &mut outcome).await?;
+        let units = filter::skip_blocks(self, units, &reading, &mut outcome).await?;
         drop(timer);
-        let shared = Arc::new(Shared::new(evaluation, &units, (needs, laziness), &self.work, outcome));
+        let shared = Arc::new(Shared::new(evaluation, &units, reading, &self.work, outcome));
         let (at_once, job_bytes) = self.jobs(units.iter().map(Unit::raw_bytes).sum());
         let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes).into_iter().map(Ok));
         jobs.try_for_each_concurrent(at_once, |job| self.run_job(job, shared.clone())).await?;
@@ -110,9 +109,10 @@ impl Reader {
     }
 
     /// Reads the frames of a block from the end that the query begins at, until the state is settled.
-    async fn read_frames<E: Evaluation>(&self, block: LazyBlock, shared: &Arc<Shared<E>>) -> Result<(), QueryError> {
+    async fn read_frames<E: Evaluation>(&self, (block, frames): LazyBlock, shared: &Arc<Shared<E>>) -> Result<(), QueryError> {
         let block = Arc::new(block);
-        let mut frames: Vec<(Timestamp, Timestamp, FrameEntry)> = block.frames().collect();
+        let mut frames: Vec<(Timestamp, Timestamp, FrameEntry)> =
+            frames.into_iter().filter_map(|frame| block.time_span(&frame).map(|(min, max)| (min, max, frame))).collect();
         match shared.laziness() {
             Laziness::OldestFirst => frames.sort_by_key(|(min, _, _)| *min),
             Laziness::NewestFirst | Laziness::Whole => frames.sort_by_key(|(_, max, _)| std::cmp::Reverse(*max)),

@@ -7,9 +7,9 @@ use skald_model::Timestamp;
 /// What evaluates batches: the state of a leaf, or a collector of lines.
 pub(crate) trait State: Send + 'static {
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
-    /// False when none of the rows can count, whatever their lines are; these need not be there.
-    fn rows_can_match(&self, _batch: &Batch<'_>, _selection: &Selection) -> bool {
-        true
+    /// The selected rows that may count, as far as that can be told without their whole lines.
+    fn rows_wanted(&self, _batch: &Batch<'_>, selection: &Selection) -> Selection {
+        selection.clone()
     }
     fn heap_bytes(&self) -> usize;
     /// Whether nothing between two times can change the result any more.

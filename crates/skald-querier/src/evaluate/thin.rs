@@ -30,7 +30,7 @@ pub(crate) async fn thin(
         let (now, later) = rest.split_at(round.min(rest.len()));
         (rest, round) = (later, round * 2);
         let pipeline = thinning.pipeline();
-        let reading = Reading { needs: pipeline.needs().clone(), probe: pipeline.block_probe().clone(), laziness: Laziness::Whole };
+        let reading = Reading::of(pipeline, Laziness::Whole);
         let of_states = thinning.clone();
         let (found, outcome) = reader.evaluate(now.to_vec(), reading, move || Times(of_states.collector())).await?;
         all.warnings.extend(outcome.warnings);

@@ -137,7 +137,7 @@ fn reading(plan: &LogPlan) -> Reading {
         (true, Direction::Forward) => Laziness::OldestFirst,
         (true, Direction::Backward) => Laziness::NewestFirst,
     };
-    Reading { needs: plan.pipeline().needs().clone(), probe: plan.pipeline().block_probe().clone(), laziness }
+    Reading::of(plan.pipeline(), laziness)
 }
 
 struct LogState {
@@ -150,8 +150,8 @@ impl State for LogState {
         Ok(self.collector.add_batch(batch, selection, order))
     }
 
-    fn rows_can_match(&self, batch: &Batch<'_>, selection: &Selection) -> bool {
-        self.collector.rows_can_match(batch, selection)
+    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        self.collector.rows_wanted(batch, selection)
     }
 
     fn heap_bytes(&self) -> usize {

@@ -71,7 +71,7 @@ impl Querier {
             Ok((counting, sources, units, stats))
         };
         let (counting, sources, units, counted) = caller.work().steps(steps, begin).await?;
-        let reading = Reading { needs: leaf.needs().clone(), probe: leaf.pipeline().block_probe().clone(), laziness: Laziness::Whole };
+        let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
         let counting = Arc::new(counting);
         let (states, outcome) = reader.evaluate_parts(units, reading, counting.clone()).await?;
         let held = counting.heap_bytes() as usize + states.iter().map(State::heap_bytes).sum::<usize>();

@@ -3,7 +3,7 @@
 use crate::request::budget::{BudgetError, Held};
 use crate::request::work::Work;
 use bytes::Bytes;
-use skald_block::{BlockEntry, Decoder, Extent, FormatError, FrameEntry, Part};
+use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, Part};
 use skald_logql::exec::{LineNeed, Needs};
 use skald_model::{Column, Rows};
 use skald_store::{Catalog, OpenObject, ReadError};
@@ -38,7 +38,7 @@ impl FramesOf<'_> {
     }
 
     /// Bytes of a frame up to the last of the rows. `line_ends` are those of the block.
-    pub(crate) fn bytes_of(&self, frame: &FrameEntry, line_ends: &[u32]) -> usize {
+    fn bytes_of(&self, frame: &FrameEntry, line_ends: &[u32]) -> usize {
         let of_frame = frame.row_range();
         let ends = self.0.iter().filter(|rows| rows.start < of_frame.end && of_frame.start < rows.end);
         let last = ends.map(|rows| rows.end.min(of_frame.end)).max();
@@ -100,6 +100,8 @@ impl Fetch {
 fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
     let (raw, rows) = (u64::from(extent.raw_len), u64::from(block.rows));
     match extent.part {
+        // Beside the lines, their values and the places of these.
+        Part::Lines { .. } if extent.codec == Codec::Columnar => 2 * raw,
         Part::Lines { .. } => raw,
         Part::Timestamps { .. } => raw + 8 * rows,
         _ => 2 * raw + 4 * rows,
@@ -107,7 +109,7 @@ fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
 }
 
 impl RawBlock {
-    fn part(&self, extent: &Extent) -> &[u8] {
+    pub(crate) fn part(&self, extent: &Extent) -> &[u8] {
         part(&self.parts, extent)
     }
 

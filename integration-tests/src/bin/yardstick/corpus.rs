@@ -28,8 +28,8 @@ pub struct Corpus {
     pub end: i64,
 }
 
-struct App {
-    name: String,
+pub struct App {
+    pub name: String,
     lines: Lines,
 }
 
@@ -42,7 +42,7 @@ enum Lines {
 impl Corpus {
     /// About so many bytes of lines that end at `end`; one application for each file `*.log` in the folder, and five more.
     pub fn new(logs: &Path, bytes: u64, end: i64) -> Result<Self, Box<dyn Error>> {
-        let (apps, mut random) = (apps(logs)?, Random(0x9E37_79B9_7F4A_7C15));
+        let (apps, mut random) = (apps(logs)?, Random::default());
         let count = bytes / LINE_BYTES;
         let mut corpus = Corpus { pushes: Vec::new(), lines: 0, line_bytes: 0, start: end - SPAN_NS, end };
         let step = SPAN_NS / count.max(1) as i64;
@@ -72,7 +72,7 @@ impl Corpus {
     }
 }
 
-fn apps(logs: &Path) -> Result<Vec<App>, Box<dyn Error>> {
+pub fn apps(logs: &Path) -> Result<Vec<App>, Box<dyn Error>> {
     let mut files: Vec<_> = std::fs::read_dir(logs)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     files.sort();
@@ -89,7 +89,7 @@ fn apps(logs: &Path) -> Result<Vec<App>, Box<dyn Error>> {
 }
 
 impl App {
-    fn write_line(&self, out: &mut String, at: i64, random: &mut Random) {
+    pub fn write_line(&self, out: &mut String, at: i64, random: &mut Random) {
         out.clear();
         let status = [500, 503, 404, 404, 401, 201].get(random.below(100) as usize).copied().unwrap_or(200);
         let level = ["info", "info", "warn", "error"][(status / 100 - 2) as usize];
@@ -162,7 +162,13 @@ fn entry(at: i64, line: &str, metadata: Option<(&'static str, String)>) -> Entry
 }
 
 /// Numbers that are the same in every run.
-struct Random(u64);
+pub struct Random(u64);
+
+impl Default for Random {
+    fn default() -> Self {
+        Random(0x9E37_79B9_7F4A_7C15)
+    }
+}
 
 impl Random {
     fn next(&mut self) -> u64 {
@@ -172,11 +178,11 @@ impl Random {
         self.0.wrapping_mul(0x2545_F491_4F6C_DD1D)
     }
 
-    fn below(&mut self, end: u64) -> u64 {
+    pub fn below(&mut self, end: u64) -> u64 {
         (self.next() >> 33) % end
     }
 
-    fn unit(&mut self) -> f64 {
+    pub fn unit(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 }

@@ -5,6 +5,7 @@
 mod corpus;
 mod questions;
 mod rules;
+mod samples;
 mod server;
 
 use clap::Parser;
@@ -34,6 +35,12 @@ struct Args {
     /// Measure a cluster on this machine, too: see `make cluster`. What it stores is counted once its copies are merged, or not at all.
     #[arg(long)]
     cluster: bool,
+    /// Afterwards have Skald merge what it stored, and ask again. The lines are then of yesterday, so that all are due.
+    #[arg(long)]
+    merged: bool,
+    /// Only write text files of such lines into this folder, for the example `lines` of `skald-block`.
+    #[arg(long)]
+    write_lines: Option<PathBuf>,
     /// Megabytes of lines.
     #[arg(long, default_value_t = 256)]
     megabytes: u64,
@@ -57,6 +64,8 @@ struct Args {
     port: u16,
 }
 
+const DAY_NS: i64 = 86_400_000_000_000;
+
 fn main() -> ExitCode {
     match run(&Args::parse()) {
         Ok(()) => ExitCode::SUCCESS,
@@ -68,7 +77,11 @@ fn main() -> ExitCode {
 }
 
 fn run(args: &Args) -> Result<(), Box<dyn Error>> {
-    let corpus = Corpus::new(&args.logs, args.megabytes * 1_000_000, now_ns())?;
+    if let Some(folder) = &args.write_lines {
+        return samples::write(&args.logs, folder);
+    }
+    let end = if args.merged { now_ns() / DAY_NS * DAY_NS - DAY_NS / 4 } else { now_ns() };
+    let corpus = Corpus::new(&args.logs, args.megabytes * 1_000_000, end)?;
     let temporary = tempfile::tempdir()?;
     let folder = args.keep.as_deref().unwrap_or(temporary.path());
     let mut servers = vec![Server::skald(args, &folder.join("skald"))?];
@@ -101,12 +114,24 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
         stored.iter().map(|bytes| bytes.map_or(" – |".to_owned(), |bytes| format!(" {:.2} |", corpus.line_bytes as f64 / bytes as f64)));
     println!("| bytes of lines ÷ bytes stored |{}", ratios.collect::<String>());
     println!("\n| question: median ms (fastest), answer |{heads}\n|---|{rule}");
+    ask(args, &servers, &corpus)?;
+    if args.merged {
+        for server in &mut servers {
+            server.merge(&corpus)?.inspect(|cost| println!("\n{}, merging: {cost}", server.name));
+        }
+        println!("\n| merged: median ms (fastest), answer |{heads}\n|---|{rule}");
+        ask(args, &servers, &corpus)?;
+    }
+    Ok(())
+}
+
+fn ask(args: &Args, servers: &[Server], corpus: &Corpus) -> Result<(), Box<dyn Error>> {
     for question in questions() {
         let mut times = vec![Vec::new(); servers.len()];
         let mut answers = vec![String::new(); servers.len()];
         for _ in 0..args.runs.max(1) {
             for (at, server) in servers.iter().enumerate() {
-                if let Some((took, answer)) = server.ask(&question, &corpus)? {
+                if let Some((took, answer)) = server.ask(&question, corpus)? {
                     times[at].push(took.as_secs_f64() * 1e3);
                     answers[at] = answer;
                 }

@@ -67,6 +67,18 @@ pub fn questions() -> Vec<Question> {
             "{app=\"openssh\"} ~\"Failed password\" !~\"root\" | count() n",
         ),
         question(
+            "lines without a substring, counted",
+            Instant,
+            "sum(count_over_time(ALL != \"error\" [6h]))",
+            "ALL !~\"error\" | count() n",
+        ),
+        question(
+            "a regex without a literal on one application, counted",
+            Instant,
+            "sum(count_over_time({app=\"hdfs\"} |~ \"[0-9]{19}\" [6h]))",
+            "{app=\"hdfs\"} ~\"[0-9]{19}\" | count() n",
+        ),
+        question(
             "`json` field filter, counted by two labels",
             Instant,
             "sum by (app, status) (count_over_time({app=~\"checkout|gateway|payments\"} | json | status >= 500 [6h]))",

@@ -13,6 +13,9 @@ const CONNECTIONS: usize = 4;
 /// Times that a process is asked whether it is ready, and the time between.
 const TRIES: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(100);
+/// A process rests when it takes no more processor time than this in so long.
+const RESTING_CPU_SECONDS: f64 = 0.03;
+const REST: Duration = Duration::from_secs(2);
 
 /// A server, whose processes end with the value.
 pub struct Server {
@@ -24,7 +27,7 @@ pub struct Server {
 }
 
 enum Processes {
-    One { child: Child, data: PathBuf },
+    One { command: Box<Command>, child: Child, data: PathBuf },
     Cluster(Box<Cluster>),
 }
 
@@ -62,16 +65,22 @@ impl Server {
     ) -> Result<Self, Box<dyn Error>> {
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(|error| format!("start {name}: {error}"))?;
         let client = Client::without_limit(&format!("http://127.0.0.1:{port}"));
-        let processes = Processes::One { child, data: data.to_owned() };
+        let processes = Processes::One { command: Box::new(command), child, data: data.to_owned() };
         let mut server = Server { name, processes, questions: client.clone(), pushes: client, push };
+        server.wait_until(ready)?;
+        Ok(server)
+    }
+
+    fn wait_until(&mut self, ready: &str) -> Result<(), Box<dyn Error>> {
+        let name = self.name;
         for _ in 0..TRIES {
-            if let Processes::One { child, .. } = &mut server.processes
+            if let Processes::One { child, .. } = &mut self.processes
                 && let Some(status) = child.try_wait()?
             {
                 return Err(format!("{name} ended with {status}").into());
             }
-            if server.questions.call("GET", ready, &[], b"").is_ok_and(|answer| answer.status == 200) {
-                return Ok(server);
+            if self.questions.call("GET", ready, &[], b"").is_ok_and(|answer| answer.status == 200) {
+                return Ok(());
             }
             std::thread::sleep(PAUSE);
         }
@@ -107,7 +116,7 @@ impl Server {
     /// Bytes on the disk; not known of a cluster, whose bucket holds what is merged and what it was merged from.
     pub fn stored(&self) -> std::io::Result<Option<u64>> {
         match &self.processes {
-            Processes::One { data, .. } => bytes_below(data).map(Some),
+            Processes::One { data, .. } => bytes_of(files_below(data)).map(Some),
             Processes::Cluster(_) => Ok(None),
         }
     }
@@ -121,6 +130,53 @@ impl Server {
         self.pushes.call("POST", "/flush", &[], b"")?;
         self.pushes.call("GET", "/internal/force_flush", &[], b"")?;
         Ok(())
+    }
+
+    fn is_skald(&self) -> bool {
+        self.push.starts_with("/loki")
+    }
+
+    /// Starts Skald's compactor again, which merges at once, and waits until it rests; what that cost.
+    pub fn merge(&mut self, corpus: &Corpus) -> Result<Option<String>, Box<dyn Error>> {
+        if !self.is_skald() {
+            return Ok(None);
+        }
+        let pid = match &mut self.processes {
+            Processes::One { command, child, .. } => {
+                child.kill().and_then(|()| child.wait())?;
+                *child = command.spawn()?;
+                child.id()
+            }
+            Processes::Cluster(cluster) => {
+                cluster.compactor.kill();
+                cluster.compactor.restart();
+                cluster.compactor.pid()
+            }
+        };
+        self.wait_until("/ready")?;
+        let mut cpu = f64::MIN;
+        while cpu_seconds(pid)? - cpu > RESTING_CPU_SECONDS {
+            cpu = cpu_seconds(pid)?;
+            std::thread::sleep(REST);
+        }
+        let raw = corpus.line_bytes as f64;
+        let cost = format!("{:.1} CPU seconds per GB of lines, peak RSS {} MiB", cpu / (raw / 1e9), memory_mib(pid, "VmHWM")?);
+        match &mut self.processes {
+            Processes::One { data, .. } => {
+                // What was merged stays for a while.
+                let live = files_below(data).into_iter().filter(|file| !file.parent().is_some_and(|folder| folder.ends_with("incoming")));
+                Ok(Some(format!("{cost}, bytes of lines ÷ bytes stored {:.2}", raw / bytes_of(live)? as f64)))
+            }
+            Processes::Cluster(cluster) => {
+                // So that they list the bucket now.
+                for querier in &mut cluster.queriers {
+                    querier.terminate();
+                    querier.restart();
+                }
+                self.questions = Client::without_limit(cluster.queriers[0].address());
+                Ok(Some(cost))
+            }
+        }
     }
 
     pub fn load(&self, corpus: &Corpus) -> Result<Load, Box<dyn Error>> {
@@ -160,7 +216,7 @@ impl Server {
     /// The time until the last byte of the answer, and what is in it.
     pub fn ask(&self, question: &Question, corpus: &Corpus) -> Result<Option<(Duration, String)>, Box<dyn Error>> {
         let (start, end) = (corpus.start.to_string(), (corpus.end + 1).to_string());
-        let is_skald = self.push.starts_with("/loki");
+        let is_skald = self.is_skald();
         let path = match (is_skald, question.kind) {
             (true, Kind::Values) => format!("/loki/api/v1/label/{}/values?{}", question.logql, form(&[("start", &start), ("end", &end)])),
             (true, Kind::Instant) => format!("/loki/api/v1/query?{}", form(&[("query", &question.logql), ("time", &end)])),
@@ -204,6 +260,6 @@ fn entries(data: &serde_json::Value) -> usize {
     }
 }
 
-fn bytes_below(folder: &Path) -> std::io::Result<u64> {
-    files_below(folder).iter().map(|file| Ok(file.metadata()?.len())).sum()
+fn bytes_of(files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<u64> {
+    files.into_iter().map(|file| Ok(file.metadata()?.len())).sum()
 }

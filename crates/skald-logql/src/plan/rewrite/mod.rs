@@ -18,6 +18,7 @@ mod filters_by_column;
 mod literals_from_filters;
 mod matchers_from_filters;
 mod needed_columns;
+mod reduced_lines;
 mod series_by_column;
 mod stop_at_limit;
 mod sum_at_leaf;
@@ -25,7 +26,7 @@ mod sum_at_leaf;
 pub(in crate::plan) mod tests;
 mod top_at_leaf;
 
-use crate::exec::{Hints, LineMatcher, Needs, Pipeline, PipelineParts, PlannedStage, StageRuns, Step};
+use crate::exec::{Hints, LineMatcher, Needs, Pipeline, PipelineParts, PlannedStage, Reduction, StageRuns, Step};
 
 pub(super) use {
     counts_from_directory::counts_runs,
@@ -40,6 +41,8 @@ pub(super) use {
 pub enum Rewrite {
     /// Reads only the columns that stages and result use, and of lines only what is looked at: nothing, lengths, or all.
     NeededColumns,
+    /// Where lines are stored as columns, reads only the fields that stages use, and skips blocks by the bounds of their numbers.
+    ReducedLines,
     /// Label filters become matchers where the labels of a stream decide them.
     MatchersFromFilters,
     /// A label filter behind a parser asks for lines that hold its value.
@@ -66,8 +69,9 @@ pub struct Rewrites(u16);
 
 impl Rewrite {
     /// Every rewrite, in the order in which they take effect.
-    pub const ALL: [Rewrite; 10] = [
+    pub const ALL: [Rewrite; 11] = [
         Rewrite::NeededColumns,
+        Rewrite::ReducedLines,
         Rewrite::MatchersFromFilters,
         Rewrite::LiteralsFromFilters,
         Rewrite::BlocksFromFilters,
@@ -83,6 +87,7 @@ impl Rewrite {
     pub fn name(self) -> &'static str {
         match self {
             Rewrite::NeededColumns => "needed_columns",
+            Rewrite::ReducedLines => "reduced_lines",
             Rewrite::MatchersFromFilters => "matchers_from_filters",
             Rewrite::LiteralsFromFilters => "literals_from_filters",
             Rewrite::BlocksFromFilters => "blocks_from_filters",
@@ -144,6 +149,9 @@ pub(super) fn pipeline(
             applied = applied.with(rewrite);
         }
     };
+    let reduction =
+        if on(Rewrite::ReducedLines) { reduced_lines::reduction(&line_filters, &steps, &hints, result.lines) } else { Reduction::None };
+    note(Rewrite::ReducedLines, !matches!(reduction, Reduction::None));
     let needs =
         if on(Rewrite::NeededColumns) { needed_columns::of_stages(&line_filters, &steps, &hints, result) } else { Needs::EVERYTHING };
     note(Rewrite::NeededColumns, needs != Needs::EVERYTHING);
@@ -164,5 +172,5 @@ pub(super) fn pipeline(
     describe(&mut implied.iter().map(|filter| filter.text().to_owned()), StageRuns::OverLinesImplied);
     describe(&mut texts, StageRuns::ByRow);
     let rewrites = applied.iter().map(Rewrite::name).collect();
-    Pipeline::new(PipelineParts { line_filters, implied, steps, stages, hints, needs, probe, stream_tests, by_column, rewrites })
+    Pipeline::new(PipelineParts { line_filters, implied, steps, stages, hints, needs, probe, reduction, stream_tests, by_column, rewrites })
 }

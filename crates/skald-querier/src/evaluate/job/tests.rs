@@ -1,13 +1,12 @@
 use super::super::lent::{SLICE_BYTES, SLICE_ROWS, part, slices};
 use super::super::state::Together;
 use super::*;
-use crate::evaluate::Reading;
 use crate::request::caller::QueryTags;
 use crate::request::work::tests::work;
 use crate::sources::unit::units;
 use crate::testing::{World, tenant};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{EvalError, Selection, Stats};
+use skald_logql::exec::{EvalError, Probe, Reduction, Selection, Stats};
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites};
 use skald_model::{RowsBuilder, TimeRange};
 use std::time::Duration;
@@ -30,7 +29,8 @@ impl State for Holds {
 
 fn shared_by<S: State, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
     let needs = Needs { lines: LineNeed::None, columns: skald_logql::exec::Columns::All };
-    Shared::new(Arc::new(Together(new_state)), &[], (needs, Laziness::Whole), work, Outcome::default())
+    let reading = Reading { needs, probe: Probe::All(Vec::new()), reduction: Reduction::None, laziness: Laziness::Whole };
+    Shared::new(Arc::new(Together(new_state)), &[], reading, work, Outcome::default())
 }
 
 #[test]
@@ -110,8 +110,8 @@ impl State for Seen {
         Ok(Stats { rows: batch.len() as u64, ..Stats::default() })
     }
 
-    fn rows_can_match(&self, _batch: &Batch<'_>, _selection: &Selection) -> bool {
-        self.can_match
+    fn rows_wanted(&self, _batch: &Batch<'_>, _selection: &Selection) -> Selection {
+        if self.can_match { Selection::All } else { Selection::Rows(Vec::new()) }
     }
 
     fn heap_bytes(&self) -> usize {
@@ -150,7 +150,7 @@ fn lines_are_decompressed_only_where_a_row_can_match() {
         for (can_match, bytes) in [(true, 100), (false, 0)] {
             let sources = world.querier.sources(&caller, wanted.clone(), TimeRange::ALL);
             let units = units(&mut futures::executor::block_on(sources).expect("it can be read"));
-            let reading = Reading { needs: wanted.pipeline().needs().clone(), probe: wanted.pipeline().block_probe().clone(), laziness };
+            let reading = Reading::of(wanted.pipeline(), laziness);
             let evaluated = reader.evaluate(units, reading, move || Seen { bytes: 0, can_match });
             let (states, outcome) = futures::executor::block_on(evaluated).expect("it can be read");
             assert_eq!(states.iter().map(|state| state.bytes).sum::<usize>(), bytes);

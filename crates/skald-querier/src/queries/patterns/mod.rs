@@ -185,7 +185,7 @@ impl Querier {
         read: &mut Read,
     ) -> Result<Vec<S>, QueryError> {
         let pipeline = plan.pipeline();
-        let reading = Reading { needs: pipeline.needs().clone(), probe: pipeline.block_probe().clone(), laziness: Laziness::Whole };
+        let reading = Reading::of(pipeline, Laziness::Whole);
         let (states, outcome) = self.reader(caller).evaluate(units, reading, new_state).await?;
         read.add(outcome.warnings, &outcome.stats);
         Ok(states)

@@ -1,0 +1,178 @@
+//! An open frame: its shapes, and columns that are decompressed when they are first needed.
+
+use super::ids::StoredIds;
+use super::piece::{Body, Piece};
+use super::shape::{Shapes, Span};
+use super::{COLUMNS_MAX, END, WORDS_MAX, unpacked_max};
+use crate::extent::Unpacker;
+use crate::wire::Reader;
+use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry};
+use std::rc::Rc;
+
+/// The lines of a frame that is stored as columns. Rows count from the first of the frame.
+pub struct ColumnarFrame<'a> {
+    pub(super) extent: Extent,
+    pub(super) unpacker: &'a mut Unpacker,
+    /// The head, and behind it every other text that lines are put together from.
+    pub(super) texts: Vec<u8>,
+    pub(super) shapes: Rc<Shapes>,
+    /// The shape of each row.
+    pub(super) rows: Vec<u16>,
+    pub(super) columns: Vec<Column<'a>>,
+}
+
+pub(super) struct Column<'a> {
+    /// How many values it has.
+    pub(super) len: usize,
+    text: Words<'a>,
+    stored_ids: StoredIds<'a>,
+    pub(super) numbers: Piece<'a>,
+    /// Empty until they are loaded, as are `ids`.
+    pub(super) words: Vec<Span>,
+    /// The word of each value.
+    pub(super) ids: Vec<u16>,
+}
+
+#[derive(Clone, Copy)]
+enum Words<'a> {
+    Open(Span),
+    Stored(Piece<'a>),
+}
+
+impl<'a> ColumnarFrame<'a> {
+    pub(crate) fn open(frame: &FrameEntry, stored: &'a [u8], unpacker: &'a mut Unpacker) -> Result<Self, FormatError> {
+        let extent = frame.extent;
+        extent.check(stored)?;
+        if extent.raw_len as usize > BLOCK_LINE_BYTES {
+            return Err(extent.malformed("it has too many bytes for columns"));
+        }
+        let mut body = Body { reader: extent.reader(stored), room: unpacked_max(extent.raw_len as usize) };
+        let texts = body.head()?.open(&extent, unpacker)?.into_owned();
+        let mut head = extent.reader(&texts);
+        let shapes = Shapes::take(&mut head, &texts)?;
+        let rows = StoredIds::take(shapes.list.len(), &mut head, &mut body)?.open(frame.rows as usize, &extent, unpacker)?;
+        let columns = (0..head.at_most(COLUMNS_MAX, "it has too many columns")?).map(|_| Column::take(&mut head, texts.len(), &mut body));
+        let columns = columns.collect::<Result<_, _>>()?;
+        head.finish()?;
+        body.reader.finish()?;
+        let mut frame = ColumnarFrame { extent, unpacker, texts, shapes: Rc::new(shapes), rows, columns };
+        frame.count_values().ok_or_else(|| extent.malformed("shapes do not fit their columns"))?;
+        Ok(frame)
+    }
+
+    /// Sets the lengths of columns: exactly what the rows take of each.
+    fn count_values(&mut self) -> Option<()> {
+        let mut values = 0;
+        for (shape, rows) in counts(&self.rows, self.shapes.list.len()).into_iter().enumerate() {
+            for slot in self.shapes.slots_of(shape) {
+                self.columns.get_mut(usize::from(slot.column))?.len += rows as usize;
+                values += u64::from(rows);
+            }
+        }
+        // Each value has a byte, or one in front of it.
+        (values <= u64::from(self.extent.raw_len)).then_some(())
+    }
+
+    /// Where the words of a column stand among the texts, each with its end marker.
+    pub(super) fn load_text(&mut self, column: usize) -> Result<Span, FormatError> {
+        let piece = match self.columns[column].text {
+            Words::Open(text) => return Ok(text),
+            Words::Stored(piece) => piece,
+        };
+        let start = self.texts.len();
+        self.texts.extend_from_slice(&piece.open(&self.extent, self.unpacker)?);
+        let text = Span::of(start..self.texts.len());
+        self.columns[column].text = Words::Open(text);
+        Ok(text)
+    }
+
+    pub(super) fn load_words(&mut self, column: usize) -> Result<(), FormatError> {
+        if self.columns[column].words.is_empty() {
+            let (text, count) = (self.load_text(column)?.range(), self.columns[column].stored_ids.words);
+            let mut start = text.start;
+            let ends = memchr::memchr_iter(END, &self.texts[text.clone()]).map(|at| text.start + at);
+            let mut words = Vec::with_capacity(count.min(text.len()));
+            words.extend(ends.map(|end| Span::of(std::mem::replace(&mut start, end + 1)..end)));
+            if words.len() != count {
+                return Err(self.extent.malformed("a column has other words than it says"));
+            }
+            self.columns[column].words = words;
+        }
+        Ok(())
+    }
+
+    /// Loads the words of a column and the word of each value.
+    pub(super) fn load(&mut self, column: usize) -> Result<(), FormatError> {
+        self.load_words(column)?;
+        let column = &mut self.columns[column];
+        if column.ids.is_empty() {
+            column.ids = column.stored_ids.open(column.len, &self.extent, self.unpacker)?;
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Column<'a> {
+    fn take(head: &mut Reader<'_>, head_len: usize, body: &mut Body<'a>) -> Result<Self, FormatError> {
+        let words = head.at_most(WORDS_MAX, "a column has too many words")?;
+        let (len, end) = (head.bytes()?.len(), head_len - head.rest().len());
+        let text = if len > 0 { Words::Open(Span::of(end - len..end)) } else { Words::Stored(body.piece(head)?) };
+        let stored_ids = StoredIds::take(words, head, body)?;
+        Ok(Column { len: 0, text, stored_ids, numbers: body.piece(head)?, words: Vec::new(), ids: Vec::new() })
+    }
+}
+
+/// How often each of so many words comes.
+pub(super) fn counts(ids: &[u16], words: usize) -> Vec<u32> {
+    let mut counts = vec![0; words];
+    add_counts(ids, &mut counts);
+    counts
+}
+
+#[inline]
+pub(super) fn add_counts(ids: &[u16], counts: &mut [u32]) {
+    match counts {
+        [only] => *only += ids.len() as u32,
+        // A pass for each word compares many numbers at a time, and none waits for the count before it.
+        few if few.len() <= 12 && ids.len() >= 64 => {
+            let count = |ids: &[u16], word| u32::from(ids.iter().map(|id| u16::from(*id == word)).sum::<u16>());
+            few.iter_mut().zip(0..).for_each(|(all, word)| *all += ids.chunks(1 << 15).map(|ids| count(ids, word)).sum::<u32>());
+        }
+        _ => ids.iter().for_each(|id| counts[usize::from(*id)] += 1),
+    }
+}
+
+/// Follows the rows in their order, and knows at which value each column then stands.
+pub(super) struct Cursor<'s> {
+    shapes: &'s Shapes,
+    rows: &'s [u16],
+    row: usize,
+    next: [u32; COLUMNS_MAX],
+    /// By slot of the last row, the place of its value in its column.
+    places: Vec<u32>,
+}
+
+impl<'s> Cursor<'s> {
+    pub(super) fn new(shapes: &'s Shapes, rows: &'s [u16]) -> Self {
+        Cursor { shapes, rows, row: 0, next: [0; COLUMNS_MAX], places: Vec::new() }
+    }
+
+    /// Goes on to a row. By slot of its shape, the place of the value in its column.
+    pub(super) fn places(&mut self, row: usize) -> &[u32] {
+        let Cursor { shapes, next, .. } = self;
+        let mut pass = |shape, rows: u32| shapes.slots_of(shape).iter().for_each(|slot| next[usize::from(slot.column)] += rows);
+        match &self.rows[self.row..row] {
+            many if many.len() > 8 + shapes.list.len() => {
+                counts(many, shapes.list.len()).into_iter().enumerate().for_each(|(shape, rows)| pass(shape, rows));
+            }
+            few => few.iter().for_each(|shape| pass(usize::from(*shape), 1)),
+        }
+        self.row = row + 1;
+        self.places.clear();
+        self.places.extend(shapes.slots_of(usize::from(self.rows[row])).iter().map(|slot| {
+            next[usize::from(slot.column)] += 1;
+            next[usize::from(slot.column)] - 1
+        }));
+        &self.places
+    }
+}

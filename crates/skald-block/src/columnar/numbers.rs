@@ -1,0 +1,190 @@
+//! Sequences of numbers below 2^54, each in the code that makes it shortest.
+
+use crate::FormatError;
+use crate::wire::{Reader, put_bytes, put_varint};
+
+/// Most bits that one 8-byte load holds at any bit offset.
+const WIDTH_MAX: u32 = 56;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Code {
+    /// Distances from the base, all of one width.
+    Fixed = 0,
+    /// Steps upwards from number to number. Small ones are short.
+    Rising = 1,
+    /// The same, with the sign of a step in its lowest bit.
+    Steps = 2,
+}
+
+/// How a sequence is written.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Coding {
+    code: Code,
+    width: u32,
+    base: u64,
+}
+
+impl Coding {
+    /// The best coding of at least one number, and the bits that they take in it.
+    pub(super) fn best(numbers: &[u64]) -> (Coding, usize) {
+        let (min, max) = numbers.iter().fold((u64::MAX, 0), |(min, max), number| (min.min(*number), max.max(*number)));
+        let saved = numbers.len() * (bit_len(max) - bit_len(max - min)) as usize;
+        let base = if saved > bit_len(min) as usize { min } else { 0 };
+        let fixed = Coding { code: Code::Fixed, width: bit_len(max - base), base };
+        let stepped = Coding { code: if numbers.is_sorted() { Code::Rising } else { Code::Steps }, width: 0, base: numbers[0] };
+        let mut by_len = [0usize; 65];
+        stepped.steps(numbers).for_each(|step| by_len[bit_len(step) as usize] += 1);
+        let lens = || (0..=fixed.width + 1).filter(|len| by_len[*len as usize] > 0);
+        let bits = |width| lens().map(|len| by_len[len as usize] * step_bits(len, width)).sum::<usize>();
+        let (stepped_bits, width) = lens().map(|width| (bits(width), width)).min().unwrap_or_default();
+        let fixed_bits = numbers.len() * fixed.width as usize;
+        // Steps are slower to read, and have a longer head.
+        if stepped_bits + stepped_bits / 32 + 32 < fixed_bits { (Coding { width, ..stepped }, stepped_bits) } else { (fixed, fixed_bits) }
+    }
+
+    fn steps(self, numbers: &[u64]) -> impl Iterator<Item = u64> {
+        let mut last = self.base;
+        numbers.iter().map(move |number| {
+            let step = number.wrapping_sub(std::mem::replace(&mut last, *number)) as i64;
+            (if self.code == Code::Rising { step } else { step << 1 ^ step >> 63 }) as u64
+        })
+    }
+}
+
+fn bit_len(number: u64) -> u32 {
+    64 - number.leading_zeros()
+}
+
+fn step_bits(len: u32, width: u32) -> usize {
+    (if len <= width { 1 + width } else { 2 * len - width }) as usize
+}
+
+/// Appends at least one number; how many is kept elsewhere.
+pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
+    let (coding @ Coding { code, width, base }, _) = Coding::best(numbers);
+    out.push((code as u8) << 6 | width as u8);
+    put_varint(out, base);
+    let mut bits = BitWriter::default();
+    if code == Code::Fixed {
+        numbers.iter().for_each(|number| bits.put(number - base, width));
+        return out.extend(bits.finish());
+    }
+    for step in coding.steps(numbers) {
+        let beyond = bit_len(step).saturating_sub(width);
+        bits.put(1 << beyond, beyond + 1);
+        bits.put(step, width + beyond.saturating_sub(1));
+    }
+    put_bytes(out, &bits.finish());
+}
+
+/// A sequence as it is stored.
+pub(super) struct Sequence<'a> {
+    coding: Coding,
+    bits: &'a [u8],
+}
+
+impl<'a> Sequence<'a> {
+    pub(super) fn take(reader: &mut Reader<'a>, count: usize) -> Result<Self, FormatError> {
+        let (first, base) = (reader.u8()?, reader.varint()?);
+        let width = u32::from(first & 63);
+        let code = [Code::Fixed, Code::Rising, Code::Steps].get(usize::from(first >> 6)).copied().filter(|_| width <= WIDTH_MAX);
+        let code = code.ok_or_else(|| reader.malformed("numbers have an unknown code"))?;
+        let bits = if code == Code::Fixed { reader.take((count * width as usize).div_ceil(8))? } else { reader.bytes()? };
+        Ok(Sequence { coding: Coding { code, width, base }, bits })
+    }
+
+    /// Sets `out` to the numbers at `places`, which ascend.
+    pub(super) fn read(&self, places: impl Iterator<Item = usize>, out: &mut Vec<u64>) {
+        let Coding { code, width, base } = self.coding;
+        out.clear();
+        if code == Code::Fixed {
+            return out.extend(places.map(|place| base.wrapping_add(load(self.bits, place * width as usize, width))));
+        }
+        let (mut number, mut bit, mut read) = (base, 0, 0);
+        out.extend(places.map(|place| {
+            for _ in read..=place {
+                let beyond = load(self.bits, bit, WIDTH_MAX).trailing_zeros().min(WIDTH_MAX - width);
+                let len = width + beyond.saturating_sub(1);
+                let step = load(self.bits, bit + beyond as usize + 1, len) | u64::from(beyond > 0) << len;
+                bit += (beyond + 1 + len) as usize;
+                number = number.wrapping_add(if code == Code::Rising { step } else { step >> 1 ^ (step & 1).wrapping_neg() });
+            }
+            read = place + 1;
+            number
+        }));
+    }
+}
+
+/// `width` bits from `bit` on; zeros behind the end.
+#[inline]
+pub(super) fn load(bytes: &[u8], bit: usize, width: u32) -> u64 {
+    let word = match bytes.get(bit / 8..bit / 8 + 8) {
+        Some(eight) => u64::from_le_bytes(eight.try_into().expect("eight bytes")),
+        None => load_last(bytes, bit / 8),
+    };
+    word >> (bit % 8) & ((1 << width) - 1)
+}
+
+#[cold]
+fn load_last(bytes: &[u8], at: usize) -> u64 {
+    bytes.get(at..).unwrap_or_default().iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte))
+}
+
+/// Writes bits, the lowest first.
+#[derive(Default)]
+pub(super) struct BitWriter {
+    out: Vec<u8>,
+    buffer: u128,
+    filled: u32,
+}
+
+impl BitWriter {
+    /// Appends the lowest `width` bits of `number`.
+    pub(super) fn put(&mut self, number: u64, width: u32) {
+        self.buffer |= u128::from(number & ((1 << width) - 1)) << self.filled;
+        self.filled += width;
+        if self.filled >= 64 {
+            self.out.extend_from_slice(&(self.buffer as u64).to_le_bytes());
+            self.buffer >>= 64;
+            self.filled -= 64;
+        }
+    }
+
+    pub(super) fn finish(mut self) -> Vec<u8> {
+        self.out.extend_from_slice(&self.buffer.to_le_bytes()[..self.filled.div_ceil(8) as usize]);
+        self.out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Part;
+    use proptest::prelude::*;
+
+    #[test]
+    fn each_kind_of_sequence_has_its_code() {
+        let code = |number: fn(u64) -> u64| Coding::best(&(0..500).map(number).collect::<Vec<_>>()).0.code;
+        assert_eq!(code(|i| xxhash_rust::xxh3::xxh3_64(&i.to_le_bytes()) >> 20), Code::Fixed);
+        assert_eq!(code(|i| 1_000_000 + 7 * i), Code::Rising);
+        assert_eq!(code(|i| 1_000_000 + 7 * i - 20 * (i % 2)), Code::Steps);
+    }
+
+    proptest! {
+        #![proptest_config(skald_testkit::property(256))]
+
+        #[test]
+        fn any_of_the_numbers_come_back(raw in proptest::collection::vec((any::<u64>(), 10u32..64), 1..200), sorted: bool, stride in 1usize..9) {
+            let mut numbers: Vec<u64> = raw.iter().map(|(number, shift)| number >> if shift % 8 == 2 { *shift } else { 60 }).collect();
+            if sorted {
+                numbers.sort_unstable();
+            }
+            let (mut out, mut found) = (Vec::new(), Vec::new());
+            put(&mut out, &numbers);
+            let mut reader = Reader::new(&out, Part::Info, 0);
+            Sequence::take(&mut reader, numbers.len())?.read((0..numbers.len()).step_by(stride), &mut found);
+            reader.finish()?;
+            prop_assert_eq!(found, numbers.into_iter().step_by(stride).collect::<Vec<_>>());
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Lines with only the fields that a query uses: `{"status":500}` in place of the whole object.
+//!
+//! The query's own parser reads them, so there is no second reading of JSON or logfmt whose answers could differ. Short lines repeat often, and each
+//! distinct one is put together once.
+
+use super::render::is_pattern;
+use super::shape::Shapes;
+use super::{COLUMNS_MAX, ColumnarFrame, SLOT, Syntax, Text};
+use crate::FormatError;
+use std::ops::Range;
+
+/// Most combinations of words that are told apart in a frame. Rows of shapes that have more get a line each.
+const COMBINATIONS_MAX: usize = 1 << 14;
+
+/// Which fields a reader needs.
+pub trait FieldChoice {
+    /// Whether fields may be left out of lines of this syntax.
+    fn reduces(&self, syntax: Syntax) -> bool;
+    /// Whether the value behind these keys is needed; of an object, all of it.
+    fn needs(&self, path: &[&[u8]]) -> bool;
+}
+
+/// The reduced line of each row. Lines that have no fields are whole.
+#[derive(Debug)]
+pub struct Projection {
+    pub lines: Text,
+    /// By row, the number of its line.
+    pub ids: Vec<u32>,
+}
+
+impl ColumnarFrame<'_> {
+    /// Reads the columns of the chosen fields alone. `None` where no line can be reduced.
+    ///
+    /// # Errors
+    /// When the frame is not what was written.
+    pub fn project(&mut self, choice: &dyn FieldChoice) -> Result<Option<Projection>, FormatError> {
+        if !self.shapes.list.iter().any(|shape| shape.syntax.is_some_and(|syntax| choice.reduces(syntax))) {
+            return Ok(None);
+        }
+        let view = self.view(choice);
+        view.slots.iter().try_for_each(|slot| self.load(usize::from(slot.column)))?;
+        let (ids, firsts) = self.distinct_rows(&view);
+        Ok(Some(Projection { lines: self.render(&view, &firsts)?, ids }))
+    }
+
+    fn view(&mut self, choice: &dyn FieldChoice) -> Shapes {
+        let mut view = Shapes::default();
+        for (number, shape) in self.shapes.list.iter().enumerate() {
+            let (text, slots) = (shape.text.range(), self.shapes.slots_of(number));
+            let syntax = shape.syntax.filter(|syntax| choice.reduces(*syntax));
+            let (text, kept) = match syntax.and_then(|syntax| reduce(syntax, &self.texts[text.clone()], choice)) {
+                Some(Reduced { text, slots }) => {
+                    self.texts.extend_from_slice(&text);
+                    (self.texts.len() - text.len()..self.texts.len(), slots)
+                }
+                None => (text, (0..slots.len()).collect()),
+            };
+            for (slot, place) in view.push(shape.syntax, &self.texts, text).iter_mut().zip(kept) {
+                (slot.column, slot.place) = (slots[place].column, place as u32);
+            }
+        }
+        view
+    }
+
+    /// By row the number of its line, and the first row of each line. Rows with the same shape and words, but no pattern, share one.
+    fn distinct_rows(&self, view: &Shapes) -> (Vec<u32>, Vec<u32>) {
+        let mut codes: Vec<Vec<usize>> = vec![Vec::new(); self.columns.len()];
+        for column in view.slots.iter().map(|slot| usize::from(slot.column)) {
+            if codes[column].is_empty() {
+                let words = self.columns[column].words.iter().enumerate();
+                codes[column] = words.map(|(id, word)| if is_pattern(&self.texts[word.range()]) { COMBINATIONS_MAX } else { id }).collect();
+            }
+        }
+        let mut combinations = 0;
+        let keys: Vec<Key<'_>> = (0..view.list.len()).map(|shape| self.key(view, shape, &codes, &mut combinations)).collect();
+        let (mut known, mut firsts, mut next) = (vec![u32::MAX; combinations], Vec::new(), [0; COLUMNS_MAX]);
+        let mut ids = vec![0; self.rows.len()];
+        for (row, (shape, id)) in self.rows.iter().zip(&mut ids).enumerate() {
+            let Key { first, digits } = &keys[usize::from(*shape)];
+            let mut combination = *first;
+            for digit in digits {
+                let next = &mut next[usize::from(digit.column)];
+                combination += digit.codes[usize::from(digit.ids[*next])] * digit.weight;
+                *next += 1;
+            }
+            let own = &mut { u32::MAX };
+            let line = known.get_mut(combination).unwrap_or(own);
+            if *line == u32::MAX {
+                *line = firsts.len() as u32;
+                firsts.push(row as u32);
+            }
+            *id = *line;
+        }
+        if firsts.len() > ids.len() / 2 {
+            // Whole columns are put together faster than most of their values.
+            firsts = (0..ids.len() as u32).collect();
+            ids.clone_from(&firsts);
+        }
+        (ids, firsts)
+    }
+
+    /// Gives a shape the next `combinations`, if there are enough left.
+    fn key<'k>(&'k self, view: &Shapes, shape: usize, codes: &'k [Vec<usize>], combinations: &mut usize) -> Key<'k> {
+        let (mut shown, mut count, mut digits) = (view.slots_of(shape).iter().peekable(), 1, Vec::new());
+        for slot in self.shapes.slots_of(shape).iter().filter(|slot| !codes[usize::from(slot.column)].is_empty()) {
+            let (codes, ids) = (&codes[usize::from(slot.column)], &self.columns[usize::from(slot.column)].ids);
+            let weight = shown.next_if(|shown| shown.place == slot.place).map_or(0, |_| count);
+            count = count.max(weight * codes.len()).min(COMBINATIONS_MAX + 1);
+            digits.push(Digit { column: slot.column, ids, codes, weight });
+        }
+        if *combinations + count > COMBINATIONS_MAX {
+            return Key { first: COMBINATIONS_MAX, digits };
+        }
+        *combinations += count;
+        Key { first: *combinations - count, digits }
+    }
+}
+
+/// Numbers the combinations of words that rows of one shape can have.
+struct Key<'k> {
+    first: usize,
+    digits: Vec<Digit<'k>>,
+}
+
+/// A slot whose column is read.
+struct Digit<'k> {
+    column: u8,
+    ids: &'k [u16],
+    /// By word its number; for a pattern, one beyond all combinations.
+    codes: &'k [usize],
+    /// 0 where the slot is left out, and only moves its column on.
+    weight: usize,
+}
+
+struct Reduced {
+    text: Vec<u8>,
+    /// Places of its slots in the whole shape.
+    slots: Vec<usize>,
+}
+
+/// A shape with the chosen fields alone; `None` where that is no shorter.
+///
+/// A nested field gets objects of its own, as in `{"a":{"b":1},"a":{"c":2}}`. A logfmt line begins with a blank, so that none is empty.
+fn reduce(syntax: Syntax, shape: &[u8], choice: &dyn FieldChoice) -> Option<Reduced> {
+    let count = |text: &[u8]| memchr::memchr_iter(SLOT, text).count();
+    let (mut text, mut slots) = (vec![if syntax == Syntax::Json { b'{' } else { b' ' }], Vec::new());
+    let (mut passed, mut place) = (0, 0);
+    syntax.fields(shape, |field| {
+        let is_in_needed_object = || (1..field.path.len()).any(|depth| choice.needs(&field.path[..depth]));
+        if text.len() < shape.len() && choice.needs(field.path) && !is_in_needed_object() {
+            let Range { start, end } = field.written;
+            let first = place + count(&shape[passed..start]);
+            (passed, place) = (end, first + count(&shape[start..end]));
+            slots.extend(first..place);
+            put_field(&mut text, syntax, field.path, &shape[start..end]);
+        }
+    })?;
+    text.extend((syntax == Syntax::Json).then_some(b'}'));
+    let is_shorter = text.len() < shape.len() && text.len() - slots.len() <= shape.len() - count(shape);
+    (is_shorter && count(&text) == slots.len()).then_some(Reduced { text, slots })
+}
+
+fn put_field(out: &mut Vec<u8>, syntax: Syntax, path: &[&[u8]], value: &[u8]) {
+    let (between, open, close): (u8, &[u8], &[u8]) = match syntax {
+        Syntax::Json => (b',', b"\"", b"\":"),
+        Syntax::Logfmt => (b' ', b"", b"="),
+    };
+    out.extend((out.len() > 1).then_some(between));
+    for (depth, key) in path.iter().enumerate() {
+        out.extend((depth > 0).then_some(b'{'));
+        [open, key, close].iter().for_each(|part| out.extend_from_slice(part));
+    }
+    out.extend_from_slice(value);
+    out.extend(std::iter::repeat_n(b'}', path.len() - 1));
+}

@@ -1,0 +1,230 @@
+//! Puts lines together: first the values that they need, column by column, then row by row.
+
+use super::frame::{Cursor, add_counts, counts};
+use super::numbers::Sequence;
+use super::shape::{Shapes, Span};
+use super::{COLUMNS_MAX, ColumnarFrame, MARKER_MIN, pattern};
+use crate::FormatError;
+
+/// Texts are copied in pieces of this size, which takes no call. Buffers have as much room behind their end.
+const COPY: usize = 32;
+
+/// Lines, end to end.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Text {
+    pub bytes: Vec<u8>,
+    /// Where each ends.
+    pub ends: Vec<u32>,
+}
+
+/// The values of a column that are needed.
+enum Picks {
+    All,
+    /// By their places, ascending.
+    Some(Vec<u32>),
+}
+
+impl ColumnarFrame<'_> {
+    /// The lines of some rows, which ascend. Costs less the fewer they are.
+    ///
+    /// # Errors
+    /// When the frame is not what was written.
+    pub fn lines(&mut self, rows: &[u32]) -> Result<Text, FormatError> {
+        let text = self.render(&self.shapes.clone(), rows)?;
+        if rows.len() == self.rows.len() && text.bytes.len() != self.extent.raw_len as usize {
+            return Err(self.extent.malformed("lines are shorter than the directory says"));
+        }
+        Ok(text)
+    }
+
+    pub(crate) fn all_lines(&mut self) -> Result<Text, FormatError> {
+        self.lines(&(0..self.rows.len() as u32).collect::<Vec<_>>())
+    }
+
+    /// Writes rows in the shapes of `view`, which are those of the frame or parts of them.
+    pub(super) fn render(&mut self, view: &Shapes, rows: &[u32]) -> Result<Text, FormatError> {
+        let (mut values, mut next) = (Vec::new(), [0; COLUMNS_MAX]);
+        let mut room = Room(u64::from(self.extent.raw_len));
+        let picks = self.picks(view, rows);
+        let len = |(picks, column): (&Picks, usize)| if let Picks::Some(places) = picks { places.len() } else { self.columns[column].len };
+        values.reserve(picks.iter().zip(0..).map(len).sum());
+        self.texts.reserve(8 * values.capacity());
+        for (column, picks) in picks.iter().enumerate() {
+            next[column] = values.len() as u32;
+            if !matches!(picks, Picks::Some(places) if places.is_empty()) {
+                self.load(column)?;
+                self.add_values(column, picks, &mut values, &mut room)?;
+            }
+        }
+        let shapes: Vec<u16> = rows.iter().map(|row| self.rows[*row as usize]).collect();
+        let static_bytes =
+            |(shape, rows): (usize, u32)| u64::from(rows) * (u64::from(view.list[shape].text.len) - view.slots_of(shape).len() as u64);
+        room.take(counts(&shapes, view.list.len()).into_iter().enumerate().map(static_bytes).sum())
+            .ok_or_else(|| self.extent.malformed(TOO_LONG))?;
+        self.texts.extend_from_slice(&[0; COPY]);
+        let len = self.extent.raw_len as usize - room.0 as usize;
+        let mut bytes = vec![0; len + COPY];
+        let ends = assemble(&self.texts, view, &shapes, &values, next, &mut bytes);
+        bytes.truncate(len);
+        Ok(Text { bytes, ends })
+    }
+
+    /// By column.
+    fn picks(&self, view: &Shapes, rows: &[u32]) -> Vec<Picks> {
+        let uses = |shapes: &Shapes| {
+            let mut uses = vec![0; self.columns.len()];
+            shapes.slots.iter().for_each(|slot| uses[usize::from(slot.column)] += 1);
+            uses
+        };
+        if rows.len() == self.rows.len() {
+            let whole = |(shown, all)| if shown == 0 { Some(Picks::Some(Vec::new())) } else { (shown == all).then_some(Picks::All) };
+            if let Some(picks) = uses(view).into_iter().zip(uses(&self.shapes)).map(whole).collect() {
+                return picks;
+            }
+        }
+        let (mut picks, mut cursor) = (vec![Vec::new(); self.columns.len()], Cursor::new(&self.shapes, &self.rows));
+        for row in rows.iter().map(|row| *row as usize) {
+            let places = cursor.places(row);
+            for slot in view.slots_of(usize::from(self.rows[row])) {
+                picks[usize::from(slot.column)].push(places[slot.place as usize]);
+            }
+        }
+        picks.into_iter().map(Picks::Some).collect()
+    }
+
+    /// Appends where the picked values of a column stand among the texts. Those of a pattern are written there first, side by side.
+    #[inline(never)]
+    fn add_values(&mut self, column: usize, picks: &Picks, values: &mut Vec<Span>, room: &mut Room) -> Result<(), FormatError> {
+        let ColumnarFrame { extent, unpacker, texts, columns, .. } = self;
+        let column = &columns[column];
+        let stored = column.numbers.open(extent, unpacker)?;
+        let (mut reader, mut numbers, mut word) = (extent.reader(&stored), Vec::new(), Vec::new());
+        let occurrences = (!stored.is_empty()).then(|| Occurrences::of(&column.ids, column.words.len(), picks));
+        // By word: where its next value stands, and how far behind that the one after it does.
+        let mut next: Vec<(Span, u32)> = column.words.iter().map(|word| (*word, 0)).collect();
+        let mut room_for_copies = Room(room.0);
+        for (id, (span, stride)) in next.iter_mut().enumerate() {
+            let Some(occurrences) = occurrences.as_ref().filter(|_| is_pattern(&texts[span.range()])) else { continue };
+            let (count, picked) = (occurrences.counts[id] as usize, occurrences.picked(id));
+            let (start, copies) = (texts.len(), picked.map_or(count, <[u32]>::len));
+            room_for_copies.take(copies as u64 * u64::from(span.len)).ok_or_else(|| extent.malformed(TOO_LONG))?;
+            texts[span.range()].clone_into(&mut word);
+            repeat(texts, &word, copies);
+            for holes in pattern::holes(&word) {
+                let sequence = Sequence::take(&mut reader, count)?;
+                match picked {
+                    Some(picked) => sequence.read(picked.iter().map(|place| *place as usize), &mut numbers),
+                    None => sequence.read(0..count, &mut numbers),
+                }
+                holes.fill(&mut texts[start..], word.len(), &numbers);
+            }
+            (span.start, *stride) = (start as u32, span.len);
+        }
+        reader.finish()?;
+        let (first, next) = (values.len(), &mut next[..]);
+        match (picks, &*next) {
+            (Picks::All, &[(Span { start, len }, stride)]) => {
+                values.extend((0..column.len as u32).map(|at| Span { start: start + at * stride, len }))
+            }
+            (Picks::All, _) if stored.is_empty() => values.extend(column.ids.iter().map(|id| column.words[usize::from(*id)])),
+            (Picks::All, _) => values.extend(column.ids.iter().map(|id| advance(&mut next[usize::from(*id)]))),
+            (Picks::Some(places), _) => values.extend(places.iter().map(|at| advance(&mut next[usize::from(column.ids[*at as usize])]))),
+        }
+        room.take(values[first..].iter().map(|value| u64::from(value.len)).sum()).ok_or_else(|| extent.malformed(TOO_LONG))
+    }
+}
+
+#[inline]
+fn advance((next, stride): &mut (Span, u32)) -> Span {
+    let start = next.start;
+    next.start += *stride;
+    Span { start, len: next.len }
+}
+
+const TOO_LONG: &str = "lines are longer than the directory says";
+
+/// Bytes that may still be written.
+struct Room(u64);
+
+impl Room {
+    fn take(&mut self, bytes: u64) -> Option<()> {
+        self.0.checked_sub(bytes).map(|left| self.0 = left)
+    }
+}
+
+/// By word of a column: how often it comes, and which of these times are picked.
+struct Occurrences {
+    counts: Vec<u32>,
+    /// Where those of each word begin in the second list; `None` where all are picked.
+    picked: Option<(Vec<u32>, Vec<u32>)>,
+}
+
+impl Occurrences {
+    fn of(ids: &[u16], words: usize, picks: &Picks) -> Self {
+        let Picks::Some(places) = picks else { return Occurrences { counts: counts(ids, words), picked: None } };
+        let mut starts = vec![0; words + 2];
+        places.iter().for_each(|place| starts[usize::from(ids[*place as usize]) + 2] += 1);
+        (1..starts.len()).for_each(|id| starts[id] += starts[id - 1]);
+        let (mut counts, mut picked, mut done) = (vec![0; words], vec![0; places.len()], 0);
+        for place in places.iter().map(|place| *place as usize) {
+            add_counts(&ids[done..place], &mut counts);
+            let id = usize::from(ids[place]);
+            picked[starts[id + 1] as usize] = counts[id];
+            starts[id + 1] += 1;
+            done = place;
+        }
+        add_counts(&ids[done..], &mut counts);
+        Occurrences { counts, picked: Some((starts, picked)) }
+    }
+
+    fn picked(&self, id: usize) -> Option<&[u32]> {
+        self.picked.as_ref().map(|(starts, picked)| &picked[starts[id] as usize..starts[id + 1] as usize])
+    }
+}
+
+pub(super) fn is_pattern(word: &[u8]) -> bool {
+    !word.is_ascii() && word.iter().any(|byte| *byte >= MARKER_MIN)
+}
+
+/// Appends `word` so many times.
+fn repeat(out: &mut Vec<u8>, word: &[u8], times: usize) {
+    let (start, end) = (out.len(), out.len() + word.len() * times);
+    out.extend_from_slice(&word[..word.len().min(end - start)]);
+    while out.len() < end {
+        out.extend_from_within(start..out.len().min(start + end - out.len()));
+    }
+}
+
+/// Writes a line for each of `shapes`; where they end. `next` is the place of each column's first value among `values`.
+#[inline(never)]
+fn assemble(texts: &[u8], view: &Shapes, shapes: &[u16], values: &[Span], mut next: [u32; COLUMNS_MAX], out: &mut [u8]) -> Vec<u32> {
+    let (mut ends, mut at) = (vec![0; shapes.len()], 0);
+    for (shape, end) in shapes.iter().map(|shape| usize::from(*shape)).zip(&mut ends) {
+        for slot in view.slots_of(shape) {
+            let next = &mut next[usize::from(slot.column)];
+            at = copy(texts, slot.before, out, at);
+            at = copy(texts, values[*next as usize], out, at);
+            *next += 1;
+        }
+        at = copy(texts, view.list[shape].tail, out, at);
+        *end = at;
+    }
+    ends
+}
+
+/// Copies a text to `at`, and maybe some bytes more; where it ends.
+#[inline(always)]
+fn copy(texts: &[u8], text: Span, out: &mut [u8], at: u32) -> u32 {
+    let (from, to) = (text.start as usize, at as usize);
+    out[to..to + COPY].copy_from_slice(&texts[from..from + COPY]);
+    if text.len as usize > COPY {
+        copy_long(texts, text, out, to);
+    }
+    at + text.len
+}
+
+#[cold]
+#[inline(never)]
+fn copy_long(texts: &[u8], text: Span, out: &mut [u8], to: usize) {
+    out[to..to + text.len as usize].copy_from_slice(&texts[text.range()]);
+}

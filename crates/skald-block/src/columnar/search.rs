@@ -1,0 +1,194 @@
+//! Which rows may hold a text, from shapes and words alone.
+//!
+//! A bit-parallel automaton (shift-and) runs over each shape. At a slot it goes on with every word of the column at once, and a hole matches any
+//! digit of its kind. A row is a candidate if a match can end in the static text of its shape, or in one of its words.
+
+use super::{COLUMNS_MAX, ColumnarFrame, DECIMAL, LOWER_HEX, UPPER_HEX};
+use crate::{FilterQuery, FormatError};
+use rustc_hash::FxHashMap;
+
+/// Searching for more texts than these takes longer than putting all lines together.
+const LITERALS_MAX: usize = 8;
+
+/// By row whether it is a candidate; `None` stands for all.
+type Candidates = Option<Vec<bool>>;
+
+impl ColumnarFrame<'_> {
+    /// By row whether it may be one that `query` asks for; `None` where any may. What it asks of metadata counts as true.
+    ///
+    /// # Errors
+    /// When the frame is not what was written.
+    pub fn candidates(&mut self, query: &FilterQuery) -> Result<Candidates, FormatError> {
+        self.search(query, &mut { LITERALS_MAX })
+    }
+
+    fn search(&mut self, query: &FilterQuery, left: &mut usize) -> Result<Candidates, FormatError> {
+        match query {
+            FilterQuery::And(all) => {
+                let mut found: Candidates = None;
+                for one in all {
+                    found = match (found, self.search(one, left)?) {
+                        (Some(one), Some(two)) => Some(one.into_iter().zip(two).map(|(one, two)| one & two).collect()),
+                        (one, two) => one.or(two),
+                    };
+                    if found.as_ref().is_some_and(|found| !found.contains(&true)) {
+                        break;
+                    }
+                }
+                Ok(found)
+            }
+            FilterQuery::Or(any) if any.len() <= *left => {
+                let mut found = vec![false; self.rows.len()];
+                for one in any {
+                    let Some(more) = self.search(one, left)? else { return Ok(None) };
+                    found.iter_mut().zip(more).for_each(|(found, more)| *found |= more);
+                }
+                Ok(Some(found))
+            }
+            FilterQuery::Contains { literal, ignore_case } if *left > 0 && !literal.is_empty() => {
+                *left -= 1;
+                self.search_literal(literal, *ignore_case)
+            }
+            FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => Ok(None),
+        }
+    }
+
+    fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Candidates, FormatError> {
+        (0..self.columns.len()).try_for_each(|column| self.load_words(column))?;
+        // The Kelvin sign and the long s are other cases of ASCII letters.
+        let has = |letter: &str| memchr::memmem::find(&self.texts, letter.as_bytes()).is_some();
+        if ignore_case && (!literal.is_ascii() || has("\u{212a}") || has("\u{17f}")) {
+            return Ok(None);
+        }
+        let mut search = Search::new(self, Automaton::new(literal, ignore_case));
+        let in_shapes: Vec<bool> = (0..self.shapes.list.len()).map(|shape| search.ends_in_shape(shape)).collect();
+        let in_words = search.in_words;
+        let mut found: Vec<bool> = self.rows.iter().map(|shape| in_shapes[usize::from(*shape)]).collect();
+        if in_words.iter().any(|words| !words.is_empty()) {
+            self.mark_rows(&in_words, &mut found)?;
+        }
+        Ok(Some(found))
+    }
+
+    /// Marks the rows that have one of these words.
+    fn mark_rows(&mut self, in_words: &[Vec<bool>], found: &mut [bool]) -> Result<(), FormatError> {
+        let has_some = |column: &usize| !in_words[*column].is_empty();
+        (0..in_words.len()).filter(has_some).try_for_each(|column| self.load(column))?;
+        let columns = |shape| self.shapes.slots_of(shape).iter().map(|slot| usize::from(slot.column)).filter(has_some).collect();
+        let by_shape: Vec<Vec<usize>> = (0..self.shapes.list.len()).map(columns).collect();
+        let mut next = [0; COLUMNS_MAX];
+        for (shape, found) in self.rows.iter().zip(found) {
+            for column in by_shape[usize::from(*shape)].iter().copied() {
+                *found |= in_words[column][usize::from(self.columns[column].ids[next[column]])];
+                next[column] += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Bit `i` of a state says that the last bytes can be the first `i + 1` of the literal.
+struct Automaton {
+    /// By byte, the places of the literal that it matches.
+    places: [u64; 256],
+    last: u64,
+}
+
+impl Automaton {
+    fn new(literal: &[u8], ignore_case: bool) -> Self {
+        // A match of `"level":"error"` would end in the shape of all rows. Without its last quote it ends in the word of a few.
+        let literal = &literal[..literal.len().min(64)];
+        let literal = literal.iter().rposition(u8::is_ascii_alphanumeric).map_or(literal, |last| &literal[..=last]);
+        let mut places = [0; 256];
+        for (at, byte) in literal.iter().enumerate() {
+            let cases = if ignore_case { [byte.to_ascii_lowercase(), byte.to_ascii_uppercase()] } else { [*byte; 2] };
+            cases.into_iter().for_each(|byte| places[usize::from(byte)] |= 1 << at);
+        }
+        for (hole, letters) in [(DECIMAL, ""), (LOWER_HEX, "abcdef"), (UPPER_HEX, "ABCDEF")] {
+            places[usize::from(hole)] = (b'0'..=b'9').chain(letters.bytes()).fold(0, |all, digit| all | places[usize::from(digit)]);
+        }
+        Automaton { places, last: 1 << (literal.len() - 1) }
+    }
+
+    /// The state behind `text`, and whether a match ends in it.
+    #[inline]
+    fn run(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
+        let mut seen = 0;
+        for byte in text {
+            state = (state << 1 | 1) & self.places[usize::from(*byte)];
+            seen |= state;
+        }
+        (state & !self.last, seen & self.last != 0)
+    }
+
+    /// The same for the matches alone that began before `text`.
+    #[inline]
+    fn resume(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
+        let mut seen = 0;
+        for byte in text {
+            state = state << 1 & self.places[usize::from(*byte)];
+            seen |= state;
+            if state == 0 {
+                break;
+            }
+        }
+        (state & !self.last, seen & self.last != 0)
+    }
+}
+
+struct Search<'f, 'a> {
+    frame: &'f ColumnarFrame<'a>,
+    automaton: Automaton,
+    /// By column and word, whether a match can end in it. Empty where it can in none.
+    in_words: Vec<Vec<bool>>,
+    /// By column, the matches that can begin in a value and go on behind it.
+    begun: Vec<u64>,
+    /// By column and one bit of the state in front of a value, the state behind it.
+    resumed: FxHashMap<(usize, u64), u64>,
+}
+
+impl<'f, 'a> Search<'f, 'a> {
+    fn new(frame: &'f ColumnarFrame<'a>, automaton: Automaton) -> Self {
+        let columns = frame.columns.len();
+        let mut search = Search { frame, automaton, in_words: vec![Vec::new(); columns], begun: Vec::new(), resumed: FxHashMap::default() };
+        search.begun = (0..columns).map(|column| search.over_words(column, |automaton, word| automaton.run(0, word))).collect();
+        search
+    }
+
+    fn over_words(&mut self, column: usize, run: impl Fn(&Automaton, &[u8]) -> (u64, bool)) -> u64 {
+        let (words, mut behind) = (&self.frame.columns[column].words, 0);
+        for (id, word) in words.iter().enumerate() {
+            let (state, ends) = run(&self.automaton, &self.frame.texts[word.range()]);
+            behind |= state;
+            if ends {
+                self.in_words[column].resize(words.len(), false);
+                self.in_words[column][id] = true;
+            }
+        }
+        behind
+    }
+
+    fn over_slot(&mut self, column: usize, mut state: u64) -> u64 {
+        let mut behind = self.begun[column];
+        while state != 0 {
+            let bit = 1 << state.trailing_zeros();
+            state ^= bit;
+            let known = self.resumed.get(&(column, bit)).copied();
+            let resumed = known.unwrap_or_else(|| self.over_words(column, |automaton, word| automaton.resume(bit, word)));
+            self.resumed.insert((column, bit), resumed);
+            behind |= resumed;
+        }
+        behind
+    }
+
+    fn ends_in_shape(&mut self, shape: usize) -> bool {
+        let (ColumnarFrame { shapes, texts, .. }, mut state) = (self.frame, 0);
+        for slot in shapes.slots_of(shape) {
+            match self.automaton.run(state, &texts[slot.before.range()]) {
+                (_, true) => return true,
+                (before, false) => state = self.over_slot(usize::from(slot.column), before),
+            }
+        }
+        self.automaton.run(state, &texts[shapes.list[shape].tail.range()]).1
+    }
+}

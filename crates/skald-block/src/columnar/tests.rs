@@ -1,0 +1,153 @@
+use super::*;
+use crate::extent::Packer;
+use crate::{Codec, Decoder, Extent, FilterQuery, FrameEntry, Part};
+use proptest::prelude::*;
+use skald_testkit::{SeededRandom, log_lines};
+
+fn text_of<L: AsRef<[u8]>>(lines: impl IntoIterator<Item = L>) -> Text {
+    let mut text = Text::default();
+    for line in lines {
+        text.bytes.extend_from_slice(line.as_ref());
+        text.ends.push(text.bytes.len() as u32);
+    }
+    text
+}
+
+fn packer() -> Packer {
+    Packer::new(3).expect("a level")
+}
+
+/// Gives `check` the lines as columns, whether or not that pays.
+fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
+    let text = text_of(lines);
+    let bytes = encode::encode(&text.bytes, &text.ends, &mut packer()).expect("within the bounds").bytes;
+    let (stored_len, raw_len, crc) = (bytes.len() as u32, text.bytes.len() as u32, crc32fast::hash(&bytes));
+    let extent = Extent { part: Part::Lines { block: 0, frame: 0 }, offset: 0, stored_len, raw_len, codec: Codec::Columnar, crc };
+    let frame = FrameEntry { first_row: 0, rows: lines.len() as u32, line_start: 0, extent };
+    check(Decoder::new().columnar(&frame, &bytes).expect("just written"))
+}
+
+fn appended(lines: &[impl AsRef<[u8]>]) -> Option<(FrameEntry, Option<FieldRanges>)> {
+    let text = text_of(lines);
+    ColumnarWriter::new().expect("a level").append(&mut Vec::new(), &mut packer(), &text.bytes, &text.ends, 0)
+}
+
+fn contains(literal: &[u8], ignore_case: bool) -> FilterQuery {
+    FilterQuery::Contains { literal: literal.to_vec(), ignore_case }
+}
+
+fn requests() -> Vec<String> {
+    let random = SeededRandom::new(1);
+    let line = |row| {
+        let (level, status) = if row % 100 == 7 { ("error", 500) } else { ("info", 200) };
+        let (id, took) = (random.below(1 << 32), random.below(9999));
+        format!(r#"{{"ts":{},"level":"{level}","http":{{"status":{status},"id":"{id:08x}"}},"took":{took}.5}}"#, 1_700_000_000 + row)
+    };
+    (0..1000).map(line).collect()
+}
+
+proptest! {
+    #![proptest_config(skald_testkit::property(96))]
+
+    #[test]
+    fn any_rows_come_back_byte_for_byte(seed: u64, count in 1usize..400, stride in 1u64..40) {
+        let (lines, random) = (log_lines(seed, count), SeededRandom::new(seed));
+        let rows: Vec<u32> = (0..count as u32).filter(|_| random.below(stride) == 0).collect();
+        let (some, all) = with_frame(&lines, |mut frame| (frame.lines(&rows), frame.all_lines()));
+        prop_assert_eq!(some?, text_of(rows.iter().map(|row| &lines[*row as usize])));
+        prop_assert_eq!(all?, text_of(&lines));
+    }
+
+    #[test]
+    fn every_row_that_holds_a_text_is_a_candidate(seed: u64, count in 1usize..200) {
+        let (lines, random) = (log_lines(seed, count), SeededRandom::new(seed));
+        with_frame(&lines, |mut frame| {
+            for line in lines.iter().filter(|line| !line.is_empty()).take(12) {
+                let rest = &line[random.below(line.len() as u64) as usize..];
+                let (literal, ignore_case) = (&rest[..=random.below(rest.len() as u64) as usize], random.below(2) == 0);
+                let asked = if ignore_case { literal.to_ascii_uppercase() } else { literal.to_vec() };
+                let Some(found) = frame.candidates(&contains(&asked, ignore_case)).expect("sound") else { continue };
+                let missed = lines.iter().zip(found).find(|(line, found)| !found && memchr::memmem::find(line, literal).is_some());
+                assert_eq!(missed, None, "{}", literal.escape_ascii());
+            }
+        });
+    }
+}
+
+#[test]
+fn columns_of_many_words_and_frames_of_many_fields_come_back() {
+    let word = |number: u64| number.to_string().bytes().map(|digit| char::from(digit + 60)).collect::<String>();
+    let random = SeededRandom::new(1);
+    let line = |row| {
+        format!("often={} any={} {}={row}", word(random.below(1 + random.below(9) / 8 * 2000)), word(random.below(500)), word(row % 300))
+    };
+    let lines: Vec<String> = (0..6000).map(line).collect();
+    with_frame(&lines, |mut frame| {
+        assert_eq!(frame.columns.len(), COLUMNS_MAX);
+        assert_eq!(frame.all_lines(), Ok(text_of(&lines)));
+    });
+}
+
+#[test]
+fn a_search_leaves_only_rows_that_can_hold_the_text() {
+    let mut lines = requests();
+    lines.extend(["connection refused by 10.0.0.1".to_owned(), "connection accepted".to_owned()]);
+    with_frame(&lines, |mut frame| {
+        let mut count = |query| frame.candidates(&query).expect("sound").map(|found| found.iter().filter(|is| **is).count());
+        for (literal, want) in
+            [("error", 10), ("\"level\":\"error\"", 10), ("status\":5", 10), ("refused by 10", 1), ("nowhere", 0), ("ERROR", 0)]
+        {
+            assert_eq!(count(contains(literal.as_bytes(), false)), Some(want), "{literal}");
+        }
+        assert_eq!(count(FilterQuery::Or(vec![contains(b"ERROR", true), contains(b"connection", false)])), Some(12));
+        assert_eq!(count(FilterQuery::And(vec![contains(b"refused", false), contains(b"connection", false)])), Some(1));
+    });
+    assert_eq!(with_frame(&["o\u{212a}"], |mut frame| frame.candidates(&contains(b"ok", true))), Ok(None), "the Kelvin sign is a k");
+}
+
+struct Keys(&'static str);
+
+impl FieldChoice for Keys {
+    fn reduces(&self, _syntax: Syntax) -> bool {
+        true
+    }
+
+    fn needs(&self, path: &[&[u8]]) -> bool {
+        path.last() == Some(&self.0.as_bytes())
+    }
+}
+
+#[test]
+fn a_projection_reads_the_chosen_columns_and_writes_each_line_once() {
+    let mut lines = requests();
+    lines.extend(["at=noon status=ok", "no fields", "{\"status\":"].map(str::to_owned));
+    with_frame(&lines, |mut frame| {
+        let Projection { lines, ids } = frame.project(&Keys("status")).expect("sound").expect("there are fields");
+        assert_eq!(lines, text_of([r#"{"http":{"status":200}}"#, r#"{"http":{"status":500}}"#, " status=ok", "no fields", "{\"status\":"]));
+        assert_eq!((&ids[106..109], &ids[1000..]), (&[0, 1, 0][..], &[2, 3, 4][..]));
+        assert_eq!(frame.columns.iter().filter(|column| !column.ids.is_empty()).count(), 2, "the status, and the rare values");
+    });
+}
+
+#[test]
+fn ranges_are_those_of_fields_whose_values_are_all_numbers() {
+    let range = |more: &str, name| {
+        let lines = [requests(), vec![more.to_owned()]].concat();
+        appended(&lines).expect("columns pay").1?.get(Syntax::Json, name)
+    };
+    assert_eq!(range("{}", "http_status"), Some(200.0..=500.0));
+    assert_eq!(range(r#"{"http.status":-1.5}"#, "http_status"), Some(-2.0..=500.0));
+    assert_eq!(range("{}", "level"), None);
+    for more in [r#"{"http_status":"none"}"#, r#"{"http":{"status":1e9}}"#, r#"{"http status":900}"#, r#"{"http_status":900"#] {
+        assert_eq!(range(more, "http_status"), None, "{more}");
+    }
+}
+
+#[test]
+fn lines_stay_text_where_columns_do_not_pay_or_cannot_hold_them() {
+    let as_text = packer().compress(&text_of(requests()).bytes).expect("it compresses").expect("and gets smaller").len();
+    assert!((appended(&requests()).expect("columns pay").0.extent.stored_len as usize) < as_text * 2 / 3);
+    assert!(appended(&["one line"]).is_none());
+    assert!(appended(&[""; 100]).is_none());
+    assert!(appended(&[b"n=1 binary=\xff"; 100]).is_none());
+}

@@ -1,0 +1,91 @@
+//! What storage may leave out of lines without changing an answer.
+
+use super::json::push_path;
+use super::row::{EXTRACTED, names_error};
+use super::{FieldParser, Probe};
+use crate::ast::CompareOp;
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+#[derive(Debug, Clone)]
+pub enum Reduction {
+    /// Every byte may matter.
+    None,
+    /// Only negative line filters read lines: one that does not satisfy the probe may be given as an empty line.
+    EmptyUnless(Probe),
+    /// These fields of well-formed JSON and logfmt lines are all that is read.
+    Fields(FieldUse),
+    /// These fields decide which entries the first label filters drop. The lines of the others are needed whole.
+    FieldsFirst(FieldUse),
+}
+
+impl Reduction {
+    pub fn fields(&self) -> Option<&FieldUse> {
+        match self {
+            Reduction::None | Reduction::EmptyUnless(_) => None,
+            Reduction::Fields(fields) | Reduction::FieldsFirst(fields) => Some(fields),
+        }
+    }
+}
+
+/// The fields that the first steps of a pipeline use.
+#[derive(Debug, Clone, Default)]
+pub struct FieldUse {
+    /// How many steps these are.
+    pub(crate) steps: usize,
+    /// Labels, without the suffix of a name that is taken.
+    pub(crate) names: BTreeSet<String>,
+    /// The keys that JSON paths begin with.
+    pub(crate) paths: Vec<Vec<String>>,
+    pub(crate) has_logfmt: bool,
+    pub(crate) comparisons: Vec<Comparison>,
+}
+
+/// A numeric filter that every entry must pass, on a label that only one parser can have extracted.
+#[derive(Debug, Clone)]
+pub(crate) struct Comparison {
+    pub(crate) parser: FieldParser,
+    pub(crate) name: String,
+    pub(crate) op: CompareOp,
+    pub(crate) value: f64,
+}
+
+impl FieldUse {
+    pub(crate) fn add(&mut self, name: &str) {
+        self.names.insert(name.trim_end_matches(EXTRACTED).to_owned());
+    }
+
+    /// Whether metadata of this name can change what filters among the steps decide.
+    pub(crate) fn sees_metadata(&self, name: &str) -> bool {
+        names_error(name) || self.names.contains(name.trim_end_matches(EXTRACTED))
+    }
+
+    /// Whether fields may be left out of lines that are written for `parser`.
+    ///
+    /// `json` fails at the first byte of any logfmt line, but `logfmt` finds pairs anywhere in JSON.
+    pub fn reduces(&self, parser: FieldParser) -> bool {
+        parser == FieldParser::Logfmt || !self.has_logfmt
+    }
+
+    /// Whether the value behind these keys is used.
+    pub fn needs(&self, keys: &[&[u8]]) -> bool {
+        let mut name = Vec::new();
+        keys.iter().for_each(|key| push_path(&mut name, key));
+        self.names.contains(String::from_utf8_lossy(&name).trim_end_matches(EXTRACTED))
+            || self.paths.iter().any(|path| path.iter().map(String::as_bytes).eq(keys.iter().copied()))
+    }
+
+    /// False when no entry passes. `range` gives the bounds of a label whose values are all numbers, where nothing but the parser sets it.
+    pub fn can_pass(&self, range: impl Fn(FieldParser, &str) -> Option<RangeInclusive<f64>>) -> bool {
+        self.comparisons.iter().all(|Comparison { parser, name, op, value }| {
+            range(*parser, name).is_none_or(|range| match op {
+                CompareOp::Equal => range.contains(value),
+                CompareOp::NotEqual => range.start() != value || range.end() != value,
+                CompareOp::Greater => range.end() > value,
+                CompareOp::GreaterOrEqual => range.end() >= value,
+                CompareOp::Less => range.start() < value,
+                CompareOp::LessOrEqual => range.start() <= value,
+            })
+        })
+    }
+}

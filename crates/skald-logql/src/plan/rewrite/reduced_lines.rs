@@ -1,0 +1,73 @@
+//! Where lines are stored as columns, only the fields that stages use are read.
+//!
+//! Answers with and without it are compared where there are columns: in `skald-querier`, `evaluate/columnar/tests.rs`.
+
+use crate::exec::{
+    Comparison, Condition, FieldParser, FieldUse, Hints, LineMatcher, LineNeed, PathPart, Probe, Reduction, Step, Test, is_plain_name,
+};
+
+/// `result` is what the use of the stages' result needs of lines.
+pub(super) fn reduction(line_filters: &[LineMatcher], steps: &[Step], hints: &Hints, result: LineNeed) -> Reduction {
+    if !steps.iter().any(Step::reads_line) {
+        let excluded = Probe::any(line_filters.iter().map(|filter| filter.excluded().clone()));
+        let suffices = result == LineNeed::None && !line_filters.is_empty() && !excluded.is_anything();
+        return if suffices { Reduction::EmptyUnless(excluded) } else { Reduction::None };
+    }
+    let names_its_fields = |step: &Step| match step {
+        Step::Json | Step::Logfmt(_) => hints.required.is_some(),
+        _ => reads_fields(step) || !step.reads_line(),
+    };
+    if result == LineNeed::None && line_filters.is_empty() && steps.iter().all(names_its_fields) {
+        let mut fields = field_use(steps, hints);
+        hints.required.iter().flatten().for_each(|name| fields.add(name));
+        return Reduction::Fields(fields);
+    }
+    let plain = steps.iter().take_while(|step| reads_fields(step) || matches!(step, Step::Filter(_) | Step::Drop(_) | Step::Keep(_)));
+    match steps[..plain.count()].iter().rposition(|step| matches!(step, Step::Filter(_))) {
+        Some(last) if steps[..last].iter().any(reads_fields) => Reduction::FieldsFirst(field_use(&steps[..=last], hints)),
+        _ => Reduction::None,
+    }
+}
+
+fn reads_fields(step: &Step) -> bool {
+    matches!(step, Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. })
+}
+
+fn field_use(steps: &[Step], hints: &Hints) -> FieldUse {
+    let mut fields = FieldUse { steps: steps.len(), comparisons: comparisons(steps), ..FieldUse::default() };
+    hints.early.iter().for_each(|(name, _)| fields.add(name));
+    let key = |part: &PathPart| if let PathPart::Key(key) = part { Some(key.clone()) } else { None };
+    for step in steps {
+        fields.has_logfmt |= matches!(step, Step::Logfmt(_) | Step::LogfmtKeys { .. });
+        match step {
+            Step::Filter(condition) => condition.each_name(&mut |name| fields.add(name)),
+            Step::JsonPaths(paths) => fields.paths.extend(paths.iter().map(|(_, path)| path.iter().map_while(key).collect())),
+            Step::LogfmtKeys { keys, .. } => keys.iter().flat_map(|(name, key)| [name, key]).for_each(|name| fields.add(name)),
+            _ => {}
+        }
+    }
+    fields
+}
+
+/// The numeric filters right behind the first parser.
+fn comparisons(steps: &[Step]) -> Vec<Comparison> {
+    let mut steps = steps.iter().skip_while(|step| matches!(step, Step::Filter(_)));
+    let parser = match steps.next() {
+        Some(Step::Json) => FieldParser::Json,
+        Some(Step::Logfmt(_)) => FieldParser::Logfmt,
+        _ => return Vec::new(),
+    };
+    let mut open: Vec<&Condition> =
+        steps.map_while(|step| if let Step::Filter(condition) = step { Some(condition) } else { None }).collect();
+    let mut found = Vec::new();
+    while let Some(condition) = open.pop() {
+        match condition {
+            Condition::And(one, two) => open.extend([&**one, &**two]),
+            Condition::One { name, test: Test::Number { op, value } } if is_plain_name(name) => {
+                found.push(Comparison { parser, name: name.clone(), op: *op, value: *value });
+            }
+            Condition::Or(..) | Condition::One { .. } => {}
+        }
+    }
+    found
+}

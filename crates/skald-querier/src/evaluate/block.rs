@@ -1,0 +1,115 @@
+//! The rows of a decoded block as batches, frame by frame.
+
+use super::lent::Lent;
+use super::state::State;
+use crate::request::error::QueryError;
+use crate::request::stats::QueryStats;
+use crate::sources::fetch::{BlockColumns, BlockRef, RawBlock};
+use crate::sources::unit::UnitRun;
+use skald_block::{FrameEntry, Projection, Text};
+use skald_logql::exec::{Batch, Lines, ReducedLines, Selection};
+use skald_model::Timestamp;
+use std::ops::Range;
+
+/// A block of which everything is decoded but its lines.
+pub(super) struct DecodedBlock {
+    pub(super) block: BlockRef,
+    pub(super) runs: Vec<UnitRun>,
+    pub(super) columns: BlockColumns,
+    /// What the columns were decoded from, which keeps both counted.
+    pub(super) raw: RawBlock,
+}
+
+/// The rows that a run has in a frame.
+pub(super) struct Share<'a> {
+    run: &'a UnitRun,
+    /// By their numbers in the block.
+    pub(super) rows: Range<usize>,
+    /// Those of them that may still count.
+    pub(super) wanted: Selection,
+}
+
+/// What was read of the lines of a frame.
+pub(super) enum FrameLines {
+    None,
+    /// Those of the wanted rows at least.
+    Text(Text),
+    Reduced(Projection),
+}
+
+impl Share<'_> {
+    pub(super) fn in_frame(&self, frame: &FrameEntry) -> Range<usize> {
+        self.rows.start - frame.first_row as usize..self.rows.end - frame.first_row as usize
+    }
+
+    pub(super) fn wanted_len(&self) -> usize {
+        self.wanted.len(self.rows.len())
+    }
+}
+
+impl DecodedBlock {
+    /// What the runs have in a frame, with all rows wanted that no other source has.
+    pub(super) fn shares(&self, frame: &FrameEntry) -> impl Iterator<Item = Share<'_>> {
+        self.runs.iter().filter_map(|run| {
+            let (of_run, of_frame) = (run.run.row_range(), frame.row_range());
+            let rows = of_run.start.max(of_frame.start)..of_run.end.min(of_frame.end);
+            (!rows.is_empty()).then(|| Share { run, wanted: run.selection(&rows), rows })
+        })
+    }
+
+    /// The same with the rows wanted whose lines `state` needs.
+    pub(super) fn wanted_shares(&self, frame: &FrameEntry, state: &impl State) -> Vec<Share<'_>> {
+        let wanted = |share: &Share<'_>| state.rows_wanted(&self.batch(share, frame, &FrameLines::None), &share.wanted);
+        self.shares(frame).map(|share| Share { wanted: wanted(&share), ..share }).collect()
+    }
+
+    /// Times of the first and last row that the runs have in a frame.
+    pub(super) fn time_span(&self, frame: &FrameEntry) -> Option<(Timestamp, Timestamp)> {
+        let time = |row: usize| Timestamp(self.columns.timestamps[row]);
+        let spans = self.shares(frame).map(|share| (time(share.rows.start), time(share.rows.end - 1)));
+        spans.reduce(|one, two| (one.0.min(two.0), one.1.max(two.1)))
+    }
+
+    pub(super) fn batch<'a>(&'a self, share: &Share<'a>, frame: &FrameEntry, lines: &'a FrameLines) -> Batch<'a> {
+        let whole = |text: &'a Text| Lines { bytes: &text.bytes, start: 0, ends: &text.ends };
+        let (lines, reduced) = match lines {
+            FrameLines::None => (self.lengths(share), None),
+            FrameLines::Text(text) => (Some(whole(text).slice(share.in_frame(frame))), None),
+            FrameLines::Reduced(Projection { lines, ids }) => {
+                (self.lengths(share), Some(ReducedLines { distinct: whole(lines), ids: &ids[share.in_frame(frame)] }))
+            }
+        };
+        let (timestamps, columns) = (&self.columns.timestamps[share.rows.clone()], &self.columns.columns);
+        Batch { labels: &share.run.labels, timestamps, lines, reduced, columns, column_offset: share.rows.start }
+    }
+
+    /// Lines without their bytes, if their lengths were read.
+    fn lengths(&self, share: &Share<'_>) -> Option<Lines<'_>> {
+        let ends = &self.columns.line_ends;
+        (!ends.is_empty()).then(|| Lines { bytes: &[], start: 0, ends }.slice(share.rows.clone()))
+    }
+
+    /// Bytes of the lines of the wanted rows.
+    pub(super) fn wanted_bytes(&self, share: &Share<'_>) -> u64 {
+        self.lengths(share).map_or(0, |lines| lines.selected_bytes(&share.wanted))
+    }
+
+    /// Evaluates the wanted rows of a share. Rows that were ruled out before count as looked at.
+    pub(super) fn add<S: State>(
+        &self,
+        state: &mut Lent<'_, S>,
+        share: &Share<'_>,
+        (frame, lines): (&FrameEntry, &FrameLines),
+        stats: &mut QueryStats,
+    ) -> Result<(), QueryError> {
+        let Share { run, rows, wanted } = share;
+        stats.object_lines += (run.selection(rows).len(rows.len()) - share.wanted_len()) as u64;
+        if share.wanted_len() > 0 {
+            let order = (run.order.0, run.order.1 + (rows.start - run.run.first_row as usize) as u64);
+            let found = state.add(&self.batch(share, frame, lines), wanted, order)?;
+            stats.object_lines += found.rows;
+            stats.post_filter_lines += found.matched;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! Reads as little as a query allows of lines that are stored as columns.
+
+use super::block::{DecodedBlock, FrameLines, Share};
+use super::state::State;
+use super::{Reading, filter};
+use skald_block::{ColumnarFrame, FieldChoice, FormatError, FrameEntry, Syntax, Text};
+use skald_logql::exec::{FieldParser, FieldUse, Probe, Reduction};
+
+/// With fewer rows left than one in so many, their whole lines cost less than a field of all rows.
+const FEW_ROWS: usize = 16;
+
+/// Reads the lines of the wanted rows. Rows that turn out not to pass are no longer wanted, and their lines are not read.
+pub(super) fn read(
+    mut stored: ColumnarFrame<'_>,
+    (block, frame): (&DecodedBlock, &FrameEntry),
+    shares: &mut [Share<'_>],
+    reading: &Reading,
+    state: &impl State,
+) -> Result<FrameLines, FormatError> {
+    if let Reduction::Fields(fields) = &reading.reduction
+        && let Some(projection) = stored.project(&Choice(fields))?
+    {
+        return Ok(FrameLines::Reduced(projection));
+    }
+    let query = |probe: &Probe| filter::query_for(&block.block, &block.runs, probe);
+    if let Some(candidates) = stored.candidates(&query(&reading.probe))? {
+        for share in &mut *shares {
+            let candidates = &candidates[share.in_frame(frame)];
+            share.wanted = share.wanted.filter(candidates.len(), |row| candidates[row]);
+        }
+    }
+    if let Reduction::FieldsFirst(fields) = &reading.reduction
+        && shares.iter().map(Share::wanted_len).sum::<usize>() > frame.rows as usize / FEW_ROWS
+        && let Some(projection) = stored.project(&Choice(fields))?
+    {
+        let lines = FrameLines::Reduced(projection);
+        for share in &mut *shares {
+            share.wanted = state.rows_wanted(&block.batch(share, frame, &lines), &share.wanted);
+        }
+    }
+    let mut rows = Vec::new();
+    for share in shares {
+        let first = share.in_frame(frame).start;
+        rows.extend(share.wanted.iter(share.rows.len()).map(|row| (first + row) as u32));
+    }
+    rows.sort_unstable();
+    if let Reduction::EmptyUnless(probe) = &reading.reduction
+        && let Some(candidates) = stored.candidates(&query(probe))?
+    {
+        rows.retain(|row| candidates[*row as usize]);
+    }
+    if rows.len() > frame.rows as usize / 2 {
+        // Picking so many costs more than it saves.
+        rows = (0..frame.rows).collect();
+    }
+    Ok(FrameLines::Text(spread(stored.lines(&rows)?, &rows, frame.rows as usize)))
+}
+
+/// The lines of `rows`, and an empty one for each other row.
+fn spread(text: Text, rows: &[u32], len: usize) -> Text {
+    if rows.len() == len {
+        return text;
+    }
+    let (mut ends, mut last) = (Vec::with_capacity(len), 0);
+    for (row, end) in rows.iter().zip(text.ends) {
+        ends.resize(*row as usize, std::mem::replace(&mut last, end));
+    }
+    ends.resize(len, last);
+    Text { bytes: text.bytes, ends }
+}
+
+struct Choice<'a>(&'a FieldUse);
+
+impl FieldChoice for Choice<'_> {
+    fn reduces(&self, syntax: Syntax) -> bool {
+        self.0.reduces(if syntax == Syntax::Json { FieldParser::Json } else { FieldParser::Logfmt })
+    }
+
+    fn needs(&self, path: &[&[u8]]) -> bool {
+        self.0.needs(path)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,151 @@
+use crate::evaluate::{Laziness, Reading};
+use crate::sources::unit::units;
+use crate::testing::{World, tenant};
+use axum::body::Body;
+use http_body_util::BodyExt;
+use serde_json::{Value, json};
+use skald_block::WriterOptions;
+use skald_config::{Config, Limits};
+use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
+use skald_logql::plan::{Params, Plan, plan};
+use skald_model::{Labels, Rows, RowsBuilder, TimeRange, Timestamp};
+use skald_runtime::tenancy::identified;
+use skald_testkit::{SeededRandom, labels, log_lines};
+use std::sync::Arc;
+use tower::ServiceExt;
+
+#[rustfmt::skip]
+const PARSERS: &[&str] = &[
+    "| json", "| json", "| json", "| logfmt", "| logfmt", "| logfmt --strict", "| logfmt --keep-empty", "| json | logfmt", "| logfmt | json", "| json a, n", "| logfmt n, a=\"b\"",
+    "| json a=\"a.b\", n=\"b.n\", b=\"b\"", "| json a=\"a[1].a\", n=`[\"a.b\"]`", "| logfmt --strict n=\"a_b\"", "| json b=\"n\" | json", "| unpack", "| pattern \"<a> <n> <_>\"", "",
+];
+#[rustfmt::skip]
+const STAGES: &[&str] = &[
+    "| NAME >= 500", "| NAME > 499.5", "| NAME < 200", "| NAME <= 200", "| NAME == 404", "| NAME != 200", "| NAME > 100 and NAME < 500", "| NAME > 500 or NAME=\"ok\"", "| NAME > 300ms",
+    "| NAME=\"error\"", "| NAME=\"\"", "| NAME!=\"200\"", "| NAME=~\".*0\"", "| __error__=\"\"", "| __error__!=\"\"", "| drop __error__, __error_details__", "| drop NAME", "| keep NAME, NAME",
+    "| label_format b=NAME", "| label_format a=`{{.NAME}}{{__timestamp__ | unixEpoch}}`", "| label_format a=`{{__line__ | len}}`", "| line_format `{{.NAME}}`", "|= \"error\"", "!= \"error\"",
+    "!~ \"GET|404\"", "|~ \"(?i)OK|err.r\"", "|= `:500`", "|= `10.0.1.2`", "!> `<_>ms<_>`",
+];
+#[rustfmt::skip]
+const QUERIES: &[&str] = &[
+    "LOG", "LOG", "sum(count_over_time(LOG [1m]))", "sum by (NAME) (count_over_time(LOG [1m]))", "sum by (NAME, NAME, __error__) (rate(LOG [30s]))", "sum by (NAME) (bytes_over_time(LOG [1m]))",
+    "sum without (msg) (count_over_time(LOG | drop __error__ [3s]))", "max_over_time(LOG | unwrap NAME | __error__=\"\" [1m]) by (NAME)", "min_over_time(LOG | unwrap NAME [1m]) by (app)",
+    "quantile_over_time(0.5, LOG | unwrap duration(NAME) | __error__=\"\" [2m]) by (NAME)", "topk(3, sum by (NAME) (count_over_time(LOG | drop __error__ [1m])))",
+];
+const NAMES: &[&str] =
+    &["a", "b", "n", "n", "n", "a_b", "n_n", "a_extracted", "n_extracted", "app", "app_extracted", "trace", "trace_extracted"];
+
+fn query(random: &SeededRandom) -> String {
+    let pick = |all: &[&'static str]| all[random.below(all.len() as u64) as usize];
+    let stages = |count| (0..count).map(|_| pick(STAGES)).collect::<Vec<_>>().join(" ");
+    let log = format!("{{app=~\".+\"}} {} {} {}", stages(random.below(6) / 5), pick(PARSERS), stages(random.below(3)));
+    pick(QUERIES).replace("LOG", &log).split("NAME").map(str::to_owned).reduce(|text, more| text + pick(NAMES) + &more).unwrap_or_default()
+}
+
+/// Two lines a second; a third of them has metadata, if there is a name for it.
+fn rows(lines: &[impl AsRef<[u8]>], metadata: Option<&str>) -> Rows {
+    let mut rows = RowsBuilder::default();
+    for (row, line) in lines.iter().enumerate() {
+        rows.push(Timestamp(1 + 500_000_000 * row as i64), line.as_ref());
+        metadata.iter().filter(|_| row % 3 == 0).for_each(|name| rows.set_metadata(name, b"600", false));
+    }
+    rows.finish()
+}
+
+/// The streams in an object, or without options in memory.
+fn world(streams: &[(Labels, Rows)], options: Option<WriterOptions>) -> World {
+    let mut world = World::new(Config::default(), Limits { max_query_series: 100_000, ..Limits::default() });
+    match options {
+        Some(options) => world.store_with(&tenant("fake"), streams, options),
+        None => streams.iter().for_each(|(labels, rows)| world.remember(&tenant("fake"), labels, rows.clone())),
+    }
+    world
+}
+
+/// The data of the answer; an error's text stands in the place of the result.
+async fn ask(world: &World, query: &str, direction: &str) -> Value {
+    let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
+    let uri = format!("/loki/api/v1/query_range?start=10&end=400&step=45&limit=30&direction={direction}&query={query}");
+    let request = axum::http::Request::get(uri).body(Body::empty()).expect("a request");
+    let answer = identified(world.querier.routes(), false).oneshot(request).await.expect("routers do not fail");
+    let bytes = answer.into_body().collect().await.expect("it is in memory").to_bytes();
+    serde_json::from_slice::<Value>(&bytes)
+        .map_or_else(|_| json!({"result": String::from_utf8_lossy(&bytes)}), |mut all| all["data"].take())
+}
+
+#[tokio::test]
+async fn answers_from_columns_from_text_and_from_memory_are_equal() {
+    let (mut asked, mut with_results) = (0, 0);
+    for seed in 0..u64::from(skald_testkit::property(24).cases) {
+        let random = SeededRandom::new(seed);
+        let (lines, metadata) = (log_lines(seed, 330), [None, None, Some("trace"), Some("n")][random.below(4) as usize]);
+        let streams =
+            [(labels(&[("app", "a")]), rows(&lines[..270], metadata)), (labels(&[("app", "b"), ("n", "501")]), rows(&lines[270..], None))];
+        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3), columnar, ..WriterOptions::default() });
+        let [memory, text, columns] = [None, options(false), options(true)].map(|options| world(&streams, options));
+        for direction in ["forward", "backward"].repeat(12) {
+            let query = query(&random);
+            let want = ask(&memory, &query, direction).await["result"].take();
+            assert_eq!(ask(&text, &query, direction).await["result"], want, "seed {seed}, text: {query}");
+            assert_eq!(ask(&columns, &query, direction).await["result"], want, "seed {seed}, columns: {query}");
+            asked += 1;
+            with_results += usize::from(want.as_array().is_some_and(|series| !series.is_empty()));
+        }
+    }
+    assert!(4 * with_results > asked, "{with_results} of {asked} queries found something");
+}
+
+/// Bytes of the lines that stages are given.
+struct Given(LogCollector, usize);
+
+impl super::State for Given {
+    fn add(&mut self, batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
+        self.1 += batch.reduced.map(|reduced| reduced.distinct).or(batch.lines).map_or(0, |lines| lines.bytes.len());
+        Ok(Stats::default())
+    }
+
+    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+        self.0.rows_wanted(batch, selection)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        0
+    }
+
+    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
+    let line =
+        |row| format!(r#"{{"id":{},"status":{}}}"#, 1000 + row, if row == 77 { r#"500,"msg":"fail""# } else { r#"200,"msg":"fine""# });
+    let lines: Vec<String> = (0..600).map(line).collect();
+    let (len, options) = (lines[0].len(), WriterOptions { block_bytes: 300 * lines[0].len(), ..WriterOptions::dense() });
+    let world = world(&[(labels(&[("app", "a")]), rows(&lines, None))], Some(options));
+    let caller = world.querier.caller(vec![tenant("fake")], Default::default());
+    let planned = |query: &str, limit| {
+        let params = Params { limit, ..Params::over(Timestamp(0), Timestamp::from_secs(400)) };
+        plan(&skald_logql::parse(query).expect("valid"), &params).expect("valid")
+    };
+    let Plan::Log(all) = planned(r#"{app="a"}"#, usize::MAX) else { panic!("a log query") };
+    for (query, blocks, bytes) in [
+        (r#"sum(count_over_time({app="a"} | json | status >= 500 [1h]))"#, 1, 2 * r#"{"status":200}"#.len()),
+        (r#"sum(count_over_time({app="a"} != "fail" [1h]))"#, 2, len),
+        (r#"{app="a"} | json | status > 500"#, 0, 0),
+        (r#"{app="a"} | json | msg != "fine""#, 2, len),
+        (r#"{app="a"} |= "fai""#, 2, len),
+        (r#"{app="a"}"#, 2, 2 * 5 * len),
+    ] {
+        let (reading, log) = match planned(query, 5) {
+            Plan::Log(log) => (Reading::of(log.pipeline(), Laziness::Whole), log),
+            Plan::Metric(metric) => (Reading::of(metric.leaves()[0].pipeline(), Laziness::Whole), all.clone()),
+        };
+        let mut sources = world.querier.sources(&caller, Arc::new(all.clone()), TimeRange::ALL).await.expect("it can be read");
+        let reader = world.querier.reader(&caller);
+        let (states, outcome) =
+            reader.evaluate(units(&mut sources), reading, move || Given(log.collector(), 0)).await.expect("it can be read");
+        assert_eq!((outcome.stats.blocks_read, states.iter().map(|state| state.1).sum()), (blocks, bytes), "{query}");
+    }
+}
