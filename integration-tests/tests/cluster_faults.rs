@@ -130,3 +130,23 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     late.push("", &push_body(&[("job", "chaos")], &[(now_ns(), "e")]));
     expect(&cluster, &["a", "c", "d", "e"]);
 }
+
+#[test]
+fn queriers_share_a_metric_query_and_the_answer_stays_when_one_dies() {
+    let settings = format!("auth_enabled: false\nquerier: {{fragment_min_size: 0, result_cache_size: 0}}\n{GENEROUS}");
+    let Some(mut cluster) = Cluster::start(&settings) else { return };
+    wait_until_whole(&cluster);
+    let lines: Vec<(i64, String)> = (0..100).map(|at| (now_ns(), format!("n={at} last={}", at % 10))).collect();
+    cluster.distributors[0].push("", &push_body(&[("job", "shared")], &lines));
+    let total =
+        |querier: &Server| assert_eq!(querier.total(r#"sum(sum_over_time({job="shared"} |= "last=7" | logfmt | unwrap n [1h]))"#), 520.0);
+    total(&cluster.queriers[0]);
+    assert_eq!(cluster.queriers[0].metric("skald_querier_processed_lines_total"), 10.0, "ingesters send only what passes the line filter");
+    cluster.ingesters.iter().for_each(Server::flush);
+    let asking = until("one querier hands the object to the other", || {
+        cluster.queriers.iter().for_each(total);
+        cluster.queriers.iter().position(|querier| querier.metric("skald_querier_fragments_spread_total") > 0.0)
+    });
+    cluster.queriers[1 - asking].kill();
+    total(&cluster.queriers[asking]);
+}

@@ -276,6 +276,9 @@ settings! {
         /// Cache of what metric queries counted over data objects; 0 keeps nothing. Default: a twentieth of `memory_limit`, at most 1GB. Larger refreshes more, and longer, dashboards
         /// without counting again.
         pub result_cache_size: ByteSize,
+        /// In a cluster: bytes of lines that a metric query must read of one data object before the querier that caches this object counts them.
+        /// Less spreads more queries, at the cost of more calls.
+        pub fragment_min_size: ByteSize,
     }
 }
 

@@ -192,6 +192,7 @@ impl QuerierConfig {
             query_memory_budget: share(memory_budget, 2, memory_budget),
             footer_cache_size: share(memory, 20, ByteSize::gib(1)),
             filter_cache_size: share(memory, 20, ByteSize::gib(2)),
+            fragment_min_size: ByteSize::mib(16),
             result_cache_size: share(memory, 20, ByteSize::gib(1)),
         }
     }

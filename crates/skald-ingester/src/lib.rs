@@ -13,6 +13,7 @@
 //! `recovery` turns what the WAL holds at start into sealed memtables.
 
 mod commit;
+mod filtering;
 mod flush;
 mod http;
 mod lent;

@@ -1,6 +1,7 @@
 //! The ingester as its callers see it: push, select, seal, stop.
 
 use crate::commit::{Command, Committer};
+use crate::filtering::filtered;
 use crate::flush::Flusher;
 use crate::memtable::Memtable;
 use crate::metrics::{Metrics, Reason};
@@ -17,7 +18,7 @@ use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_config::{Config, TenantLimits};
 use skald_logql::ParseError;
-use skald_logql::exec::{Selector, Selectors};
+use skald_logql::exec::{LineFilters, Selector, Selectors};
 use skald_model::seam::{Seams, run_on_pool, run_steps};
 use skald_model::{DiskId, ErrorKind, Generation, TenantId};
 use skald_rpc::{
@@ -288,21 +289,22 @@ impl skald_rpc::Ingester for Ingester {
         // Memory first: what is flushed in between is in both, and told apart by its generation.
         let (memtables, tenant) = (self.inner.shared.memtables(), tenant.clone());
         let generations = memtables.iter().filter(|memtable| memtable.covers_objects()).map(|memtable| memtable.at()).collect();
-        let SelectRequest { selectors, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
+        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
         let (objects, reaches_back) = match with_objects {
             true => self.inner.catalog.flushed_lately(&tenant, range),
             false => (Vec::new(), Duration::MAX),
         };
         let streams = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
-        let steps = if Selectors::are_at_hand(&selectors) { streams } else { usize::MAX };
+        let steps = if Selectors::are_at_hand(&selectors) && (line_filters.is_empty() || streams == 0) { streams } else { usize::MAX };
         let disk = self.inner.known_as;
         let select = move || {
             let selectors = Selectors::parse(&selectors)?;
             let of = |memtable: &Arc<Memtable>| {
                 let streams = memtable.select(&tenant, &selectors, range, labels_only);
-                Ok(SelectedRows { disk, generation: memtable.at(), streams })
+                SelectedRows { disk, generation: memtable.at(), streams }
             };
-            Ok(memtables.iter().map(of).collect::<Vec<_>>())
+            let filters = (!line_filters.is_empty() && streams > 0 && !labels_only).then(|| LineFilters::parse(&line_filters));
+            Ok((memtables.iter().map(of).collect::<Vec<_>>(), filters))
         };
         let clock = &self.inner.seams.clock;
         let out_of_time = async {
@@ -317,10 +319,13 @@ impl skald_rpc::Ingester for Ingester {
             () = out_of_time => return Err(SelectError::TimedOut),
         };
         let rows = selected.map_err(|stopped| SelectError::Unavailable(stopped.to_string()))?;
-        let rows = rows.map_err(|error: ParseError| SelectError::Selector(error.to_string()))?;
+        let rows = match rows.map_err(|error: ParseError| SelectError::Selector(error.to_string()))? {
+            (rows, Some(filters)) => filtered(rows, filters, self.inner.seams.cpu.clone()),
+            (rows, None) => stream::iter(rows).map(Ok).boxed(),
+        };
         let objects = objects.into_iter().map(|(name, size, is_stored)| FlushedObject { name, size, is_stored }).collect();
         let covered = vec![Covered { disk: self.inner.known_as, generations, objects, reaches_back }];
-        Ok(Selected { covered, missing: Vec::new(), rows: stream::iter(rows).boxed() })
+        Ok(Selected { covered, missing: Vec::new(), rows })
     }
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
@@ -402,6 +407,7 @@ mod tests {
     fn select(selector: &str, time_left: Option<Duration>) -> SelectRequest {
         SelectRequest {
             selectors: vec![selector.to_owned()],
+            line_filters: String::new(),
             range: TimeRange::ALL,
             labels_only: false,
             with_objects: false,

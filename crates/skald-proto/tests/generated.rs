@@ -6,13 +6,13 @@ use std::{env, fs};
 /// Pushes are read in place: their services have no generated code.
 const PUSHES: [&str; 2] = ["logproto/pusher.proto", "loki/v1/push.proto"];
 /// What our own processes say to each other, with clients and servers.
-const SERVICES: [&str; 2] = ["skald/v1/frame.proto", "skald/v1/ingester.proto"];
+const SERVICES: [&str; 3] = ["skald/v1/frame.proto", "skald/v1/ingester.proto", "skald/v1/fragment.proto"];
 
 #[test]
 fn generated_code_is_that_of_the_proto_files() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let written = tempfile::tempdir().expect("a folder");
-    for (files, has_services) in [(PUSHES, false), (SERVICES, true)] {
+    for (files, has_services) in [(&PUSHES[..], false), (&SERVICES[..], true)] {
         let descriptors = protox::compile(files, [here.join("../../proto")]).expect("the files compile");
         // Whoever calls has a connection of its own.
         let generator = tonic_prost_build::configure().build_server(has_services).build_client(has_services).build_transport(false);

@@ -17,6 +17,8 @@ pub struct Metrics {
     pub(crate) lines: Counter,
     pub(crate) bytes: Counter,
     pub(crate) blocks_skipped: Counter,
+    pub(crate) fragments_spread: Counter,
+    pub(crate) fragments_taken_back: Counter,
     pub(crate) incomplete: Counter,
     pub(crate) tail_active: Gauge,
     pub(crate) tail_bytes: Counter,
@@ -64,6 +66,8 @@ impl Metrics {
             lines: Counter::default(),
             bytes: Counter::default(),
             blocks_skipped: Counter::default(),
+            fragments_spread: Counter::default(),
+            fragments_taken_back: Counter::default(),
             incomplete: Counter::default(),
             tail_active: Gauge::default(),
             tail_bytes: Counter::default(),
@@ -92,6 +96,12 @@ impl Metrics {
         registry.register("processed_lines", "Entries looked at or counted", metrics.lines.clone());
         registry.register("processed_bytes", "Bytes of lines looked at or counted", metrics.bytes.clone());
         registry.register("blocks_skipped", "Blocks that a filter ruled out", metrics.blocks_skipped.clone());
+        registry.register("fragments_spread", "Fragments that other queriers counted for this one", metrics.fragments_spread.clone());
+        registry.register(
+            "fragments_taken_back",
+            "Fragments that were counted here because another querier failed",
+            metrics.fragments_taken_back.clone(),
+        );
         registry.register("incomplete_answers", "Answers with a warning that something is missing", metrics.incomplete.clone());
         registry.register("tail_active", "Live tails", metrics.tail_active.clone());
         registry.register("tail_bytes", "Bytes sent to live tails", metrics.tail_bytes.clone());

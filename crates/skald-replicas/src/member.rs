@@ -89,6 +89,7 @@ mod tests {
         let ingester = InRing::new(cluster.nodes[0].clone(), DiskId(1), known, cluster.ring.clone());
         let request = SelectRequest {
             selectors: vec!["{app=\"a\"}".to_owned()],
+            line_filters: String::new(),
             range: TimeRange::ALL,
             labels_only: false,
             with_objects: false,

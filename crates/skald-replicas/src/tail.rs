@@ -76,6 +76,7 @@ impl Wanted {
         let stream = self.clone().open(contact.clone()).await?;
         let request = SelectRequest {
             selectors: vec![self.request.selector],
+            line_filters: String::new(),
             range: TimeRange::ALL,
             labels_only: false,
             with_objects: false,

@@ -50,6 +50,7 @@ pub(crate) struct Offer {
 pub(crate) enum Role {
     Distributor,
     Ingester,
+    Querier,
     Ruler,
 }
 
@@ -58,6 +59,7 @@ impl Role {
         match self {
             Role::Distributor => "alive/distributor/",
             Role::Ingester => "alive/ingester/",
+            Role::Querier => "alive/querier/",
             Role::Ruler => "alive/ruler/",
         }
     }

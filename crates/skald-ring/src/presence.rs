@@ -107,6 +107,11 @@ impl Ring {
         self.announce(Role::Ruler, id, address)
     }
 
+    /// Counts this process among the queriers, which share large queries. `address` is that of its gRPC port.
+    pub fn announce_querier(&self, id: &str, address: &str) -> Announcement {
+        self.announce(Role::Querier, id, address)
+    }
+
     fn announce(&self, role: Role, id: &str, address: &str) -> Announcement {
         let (alive, mut end) = watch::channel(());
         let (ring, mut presence) = (self.clone(), Presence::new(role, id, address.as_bytes().to_vec()));

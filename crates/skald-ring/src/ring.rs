@@ -171,6 +171,11 @@ impl Ring {
         self.addresses(Role::Ruler)
     }
 
+    /// Where the gRPC ports of the queriers are that are alive.
+    pub fn querier_addresses(&self) -> Vec<String> {
+        self.addresses(Role::Querier)
+    }
+
     fn addresses(&self, role: Role) -> Vec<String> {
         self.look(|known| known.holders(role).map(|holder| String::from_utf8_lossy(&holder.owns).into_owned()).collect())
     }

@@ -3,13 +3,17 @@
 //!
 //! Pushes are compressed where a cluster has zones: between these traffic costs more than processor time. Answers are not.
 
+mod channel;
 mod client;
 mod errors;
+mod fragments;
 mod rows;
 mod server;
 mod values;
 
-pub use client::{CallSettings, IngesterClient, InvalidAddress};
+pub use channel::InvalidAddress;
+pub use client::{CallSettings, IngesterClient};
+pub use fragments::{FragmentClient, fragment_routes};
 pub use server::ingester_routes;
 
 /// Version of the contract that is answered here, and the lowest that answers what is asked here.

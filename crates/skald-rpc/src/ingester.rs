@@ -79,6 +79,8 @@ impl Durability {
 pub struct SelectRequest {
     /// LogQL selectors; streams that any of them matches are asked for.
     pub selectors: Vec<String>,
+    /// LogQL such as `|= "a" != "b"`; entries whose lines do not pass may be left out.
+    pub line_filters: String,
     /// Chunks of rows that have no entry in this range are left out; what comes may reach beyond it.
     pub range: TimeRange,
     /// Leave the rows out; only the streams are asked for.

@@ -1,5 +1,6 @@
 //! What the services say to each other: the service traits, the way of their calls over gRPC, and the one table from error kind to status.
 
+mod fragment;
 mod frame;
 mod grpc;
 mod ingester;
@@ -10,8 +11,9 @@ mod tail;
 mod trace;
 mod view;
 
+pub use fragment::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun};
 pub use frame::Frame;
-pub use grpc::{CallSettings, IngesterClient, InvalidAddress, ingester_routes};
+pub use grpc::{CallSettings, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};
 pub use ingester::{
     Covered, Durability, FlushedObject, Ingester, Placement, PushBatch, PushError, ReadFailure, Refusal, SelectError, SelectRequest,
     Selected, SelectedRows,

@@ -81,7 +81,7 @@ fn columns_of_many_words_and_frames_of_many_fields_come_back() {
     let line = |row| {
         format!("often={} any={} {}={row}", word(random.below(1 + random.below(9) / 8 * 2000)), word(random.below(500)), word(row % 300))
     };
-    let lines: Vec<String> = (0..6000).map(line).collect();
+    let lines: Vec<String> = (0..6000u64).map(line).collect();
     with_frame(&lines, |mut frame| {
         assert_eq!(frame.columns.len(), COLUMNS_MAX);
         assert_eq!(frame.all_lines(), Ok(text_of(&lines)));

@@ -68,6 +68,27 @@ struct Segment {
     times: Vec<i64>,
 }
 
+/// A segment on its way to another process.
+#[derive(prost::Message)]
+pub(super) struct SentSegment {
+    #[prost(uint32, tag = "1")]
+    first: u32,
+    #[prost(uint32, tag = "2")]
+    end: u32,
+    #[prost(uint64, tag = "3")]
+    count: u64,
+    #[prost(double, required, tag = "4")]
+    value: f64,
+    #[prost(double, tag = "5")]
+    squares: f64,
+    #[prost(sfixed64, tag = "6")]
+    at: i64,
+    #[prost(double, repeated, tag = "7")]
+    values: Vec<f64>,
+    #[prost(sfixed64, repeated, tag = "8")]
+    times: Vec<i64>,
+}
+
 /// Values that were folded into one.
 #[derive(Debug, Clone, Copy)]
 struct Folded {
@@ -250,6 +271,35 @@ impl Samples {
             }
         }
         Samples { segments: shifted }
+    }
+
+    pub(super) fn into_sent(self) -> Vec<SentSegment> {
+        let sent = |Segment { first, end, folded: Folded { count, value, squares, at }, values, times }| SentSegment {
+            first,
+            end,
+            count,
+            value,
+            squares,
+            at,
+            values,
+            times,
+        };
+        self.segments.into_iter().map(sent).collect()
+    }
+
+    /// `None` unless the segments follow each other within so many steps.
+    pub(super) fn from_sent(sent: Vec<SentSegment>, steps: usize) -> Option<Samples> {
+        let segment = |SentSegment { first, end, count, value, squares, at, values, times }| {
+            (first < end && end as usize <= steps).then_some(Segment {
+                first,
+                end,
+                folded: Folded { count, value, squares, at },
+                values,
+                times,
+            })
+        };
+        let segments: Vec<Segment> = sent.into_iter().map(segment).collect::<Option<_>>()?;
+        segments.is_sorted_by(|one, two| one.key() < two.key()).then_some(Samples { segments })
     }
 
     /// Whether there is no value.

@@ -292,7 +292,7 @@ impl Differences {
         found || sum > 0
     }
 
-    fn each_change(&self, mut visit: impl FnMut(u32, i64)) {
+    pub(super) fn each_change(&self, mut visit: impl FnMut(u32, i64)) {
         match self {
             Differences::One(sum) => {
                 visit(0, *sum);

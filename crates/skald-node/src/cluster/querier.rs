@@ -1,16 +1,19 @@
-use super::{Joined, bucket_of, passing};
+use super::{Joined, bucket_of, instance_address, instance_id, passing};
 use crate::{Failure, Objects, Site, ring, storage};
 use async_trait::async_trait;
 use axum::Router;
 use skald_deletes::News;
-use skald_querier::Querier;
+use skald_model::seam::Seams;
+use skald_querier::{Peer, Peers, Querier};
 use skald_ring::{Records, Ring};
-use skald_rpc::{Ingester, ReadFailure};
+use skald_rpc::{FragmentClient, FragmentCounter, Ingester, ReadFailure, fragment_routes};
 use skald_runtime::{Gate, Part, Runtime};
 use skald_store::{Catalog, DataDir, ObjectStore, ReadQueued, StoreError};
+use std::collections::HashMap;
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
+use tonic::service::Routes;
 
 /// A process that answers questions from all ingesters and the bucket. Its disk is a cache.
 pub(super) struct Answering {
@@ -45,10 +48,10 @@ impl Answering {
         Ok(Answering { site, joined, objects, querier, gate, ready })
     }
 
-    /// Answers `http` from now on, beside the page of the ring.
-    pub(super) fn open(self, runtime: &Runtime, http: Router) {
+    /// Answers `http` and `grpc` from now on, beside the page of the ring.
+    pub(super) fn open(self, runtime: &Runtime, http: Router, grpc: Routes) {
         let Answering { site, joined, gate, ready, .. } = self;
-        gate.open(http.merge(ring::shared_routes(joined.ring.clone(), site.seams.clock)), tonic::service::Routes::default());
+        gate.open(http.merge(ring::shared_routes(joined.ring.clone(), site.seams.clock)), grpc);
         super::ready_with_the_ring(runtime, &joined.ring, ready, |view| view.number > 0);
     }
 }
@@ -59,13 +62,33 @@ impl Answering {
 /// What the process is to end with.
 pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let answering = Answering::begin(&runtime, records).await?;
-    let Answering { site, joined, objects, querier, .. } = &answering;
+    let Answering { site, joined, objects, querier, gate, .. } = &answering;
+    let (ring, address, seams) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, runtime.member_seams()?);
+    let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), seams));
+    let mut grpc = Routes::default();
+    *grpc.axum_router_mut() =
+        std::mem::take(grpc.axum_router_mut()).merge(runtime.members_only(fragment_routes(Arc::new(querier.clone()))));
     let passed = passing::routes(joined.ring.clone(), site.seams.clone());
     let http = querier.routes().merge(site.delete_routes(&objects.deletes)).merge(passed);
-    let querier = querier.clone();
-    answering.open(&runtime, http);
+    answering.open(&runtime, http, grpc);
+    runtime.on_stop("place among the queriers", ring.announce_querier(&instance_id(&runtime)?, &address).end());
     runtime.on_stop("live tails", async move { querier.stop_tails().await });
     Ok(())
+}
+
+/// The queriers that are alive. `own` is the address of this one; a connection is kept for as long as its querier is listed.
+fn querier_peers(ring: Ring, own: String, seams: Seams) -> Peers {
+    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &seams).ok()?) as Arc<dyn FragmentCounter>);
+    let known = parking_lot::Mutex::new(HashMap::new());
+    Arc::new(move || {
+        let (addresses, mut known) = (ring.querier_addresses(), known.lock());
+        known.retain(|address, _| addresses.contains(address));
+        let peer = |name: String| {
+            let counter = known.entry(name.clone()).or_insert_with(|| if name == own { None } else { connect(&name) }).clone();
+            Peer { name, counter }
+        };
+        addresses.into_iter().map(peer).collect()
+    })
 }
 
 /// The objects of a cluster: those in its bucket, and those that wait at the ingesters.

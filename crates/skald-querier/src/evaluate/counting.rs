@@ -75,6 +75,15 @@ impl Counting {
         Ok((Counting { leaf, shelf, rest: Mutex::new(Some(states.rest)), parts, by_object }, sources, stats))
     }
 
+    pub(crate) fn leaf(&self) -> &Arc<RangeLeaf> {
+        &self.leaf
+    }
+
+    /// The times of the first and last row of a part.
+    pub(crate) fn times_of(&self, part: usize) -> (Timestamp, Timestamp) {
+        (self.parts[part].min, self.parts[part].max)
+    }
+
     /// Bytes of what was counted without reading.
     pub(crate) fn heap_bytes(&self) -> u64 {
         let bytes = |state: &Mutex<Option<LeafState>>| state.lock().as_ref().map_or(0, LeafState::heap_bytes) as u64;
@@ -98,7 +107,7 @@ impl Counting {
 }
 
 /// The state of one or several jobs.
-pub(crate) struct MetricState(LeafState);
+pub(crate) struct MetricState(pub(crate) LeafState);
 
 impl State for MetricState {
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {

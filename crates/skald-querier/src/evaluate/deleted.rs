@@ -137,7 +137,7 @@ async fn search(
         runs,
     };
     let units = blocks.into_iter().map(unit).collect();
-    let units = skip_blocks(reader, units, deletion.probe(), &mut Outcome::default()).await?;
+    let units = skip_blocks(reader, units, deletion.probe(), None, &mut Outcome::default()).await?;
     let reads: Vec<_> = units.into_iter().map(|unit| search_block(reader.clone(), deletion.clone(), unit)).collect();
     let of_blocks: Vec<_> = futures::stream::iter(reads).buffered(READS_AT_ONCE).try_collect().await?;
     found.extend(of_blocks.into_iter().flatten().map(|(run, gone)| (places[&run], gone)));

@@ -1,6 +1,6 @@
 //! Leaves out blocks that cannot hold what a query looks for.
 
-use crate::evaluate::{Outcome, Reading};
+use crate::evaluate::Outcome;
 use crate::request::error::QueryError;
 use crate::sources::fetch::BlockRef;
 use crate::sources::reader::Reader;
@@ -23,15 +23,15 @@ const BLOCKS_PER_STEP: usize = 256;
 pub(crate) async fn skip_blocks(
     reader: &Reader,
     mut units: Vec<Unit>,
-    reading: &Reading,
+    probe: &Probe,
+    fields: Option<&FieldUse>,
     outcome: &mut Outcome,
 ) -> Result<Vec<Unit>, QueryError> {
     outcome.stats.blocks_matched += units.iter().filter(|unit| matches!(unit, Unit::Block { .. })).count() as u64;
-    if let Some(fields) = reading.reduction.fields() {
+    if let Some(fields) = fields {
         let is_ruled_out = |unit: &mut Unit| matches!(unit, Unit::Block { block, runs } if !can_pass(block, runs, fields));
         outcome.stats.blocks_skipped += units.extract_if(.., is_ruled_out).count() as u64;
     }
-    let probe = &reading.probe;
     if probe.is_anything() {
         return Ok(units);
     }

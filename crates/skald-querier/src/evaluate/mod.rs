@@ -24,11 +24,12 @@ pub(crate) struct Outcome {
 }
 
 /// How units are to be read.
+#[derive(Clone)]
 pub(crate) struct Reading {
-    needs: Needs,
-    probe: Probe,
-    reduction: Reduction,
-    laziness: Laziness,
+    pub(crate) needs: Needs,
+    pub(crate) probe: Probe,
+    pub(crate) reduction: Reduction,
+    pub(crate) laziness: Laziness,
 }
 
 impl Reading {

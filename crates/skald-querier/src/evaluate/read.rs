@@ -36,22 +36,26 @@ impl Reader {
         reading: Reading,
         new_state: impl Fn() -> S + Send + Sync + 'static,
     ) -> Result<(Vec<S>, Outcome), QueryError> {
-        self.evaluate_parts(units, reading, Arc::new(Together(new_state))).await
+        let (units, outcome) = self.skip(units, &reading).await?;
+        self.read(units, reading, Arc::new(Together(new_state)), outcome).await
     }
 
-    /// As [`Reader::evaluate`]; the states are those of no part.
+    /// The units that may have a match.
+    pub(crate) async fn skip(&self, units: Vec<Unit>, reading: &Reading) -> Result<(Vec<Unit>, Outcome), QueryError> {
+        let (mut outcome, _timer) = (Outcome::default(), self.work.time(Step::Filters));
+        Ok((filter::skip_blocks(self, units, &reading.probe, reading.reduction.fields(), &mut outcome).await?, outcome))
+    }
+
+    /// As [`Reader::evaluate`], but no unit is skipped. The states are those of no part; `outcome` is what was done before.
     #[instrument(name = "evaluate", skip_all)]
-    pub(crate) async fn evaluate_parts<E: Evaluation>(
+    pub(crate) async fn read<E: Evaluation>(
         &self,
         units: Vec<Unit>,
         reading: Reading,
         evaluation: Arc<E>,
+        outcome: Outcome,
     ) -> Result<(Vec<E::State>, Outcome), QueryError> {
         use futures::TryStreamExt;
-        let mut outcome = Outcome::default();
-        let timer = self.work.time(Step::Filters);
-        let units = filter::skip_blocks(self, units, &reading, &mut outcome).await?;
-        drop(timer);
         let shared = Arc::new(Shared::new(evaluation, &units, reading, &self.work, outcome));
         let (at_once, job_bytes) = self.jobs(units.iter().map(Unit::raw_bytes).sum());
         let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes).into_iter().map(Ok));

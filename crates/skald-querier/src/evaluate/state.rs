@@ -37,7 +37,7 @@ pub(crate) trait Evaluation: Send + Sync + 'static {
 }
 
 /// An evaluation without parts.
-pub(super) struct Together<F>(pub(super) F);
+pub(crate) struct Together<F>(pub(crate) F);
 
 impl<S: State, F: Fn() -> S + Send + Sync + 'static> Evaluation for Together<F> {
     type State = S;

@@ -5,6 +5,7 @@ use crate::evaluate::state::State;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
+use crate::queries::spread::Spread;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
@@ -14,22 +15,29 @@ use crate::sources::cache::Shelf;
 use crate::sources::unit::units;
 use skald_logql::exec::{LeafState, MetricResult, RangeLeaf};
 use skald_logql::plan::MetricPlan;
+use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 
 /// Bytes of a state that are looked at in a step: less than a series has.
 const BYTES_PER_STEP: usize = 32;
 
 impl Querier {
-    /// `counted` has, by leaf, the states that are known already.
-    pub(crate) async fn metric(&self, caller: &Caller, plan: MetricPlan, counted: Vec<Option<LeafState>>) -> Result<Answer, QueryError> {
+    /// `counted` has, by leaf, the states that are known already. With the `query` that was planned, other queriers may take part.
+    pub(crate) async fn metric(
+        &self,
+        caller: &Caller,
+        plan: MetricPlan,
+        counted: Vec<Option<LeafState>>,
+        query: Option<&FragmentQuery>,
+    ) -> Result<Answer, QueryError> {
         let (mut states, mut warnings, mut stats) = (Vec::new(), Vec::new(), QueryStats::default());
         let mut counted = counted.into_iter();
-        for leaf in plan.leaves() {
+        for (leaf, number) in plan.leaves().iter().zip(0..) {
             if let Some(state) = counted.next().flatten() {
                 states.push(state);
                 continue;
             }
-            let (state, of_leaf, leaf_stats) = self.leaf(caller, leaf).await?;
+            let (state, of_leaf, leaf_stats) = self.leaf(caller, leaf, query.map(|query| (query, number))).await?;
             states.push(state);
             stats.add(&leaf_stats);
             warnings.extend(of_leaf);
@@ -54,7 +62,12 @@ impl Querier {
         Ok(Answer { data: AnswerData::Metric(result), warnings, stats })
     }
 
-    async fn leaf(&self, caller: &Caller, leaf: &Arc<RangeLeaf>) -> Result<(LeafState, Vec<String>, QueryStats), QueryError> {
+    async fn leaf(
+        &self,
+        caller: &Caller,
+        leaf: &Arc<RangeLeaf>,
+        origin: Option<(&FragmentQuery, u32)>,
+    ) -> Result<(LeafState, Vec<String>, QueryStats), QueryError> {
         let profiler = caller.work().profiler();
         profiler.iter().for_each(|profiler| profiler.begin_leaf());
         let sources = self.sources(caller, leaf.clone(), leaf.fetch()).await?;
@@ -73,7 +86,7 @@ impl Querier {
         let (counting, sources, units, counted) = caller.work().steps(steps, begin).await?;
         let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
         let counting = Arc::new(counting);
-        let (states, outcome) = reader.evaluate_parts(units, reading, counting.clone()).await?;
+        let (states, outcome) = Spread { querier: self, caller, origin, counting: &counting }.read(units, reading).await?;
         let held = counting.heap_bytes() as usize + states.iter().map(State::heap_bytes).sum::<usize>();
         let (work, steps) = (caller.work().clone(), held / BYTES_PER_STEP);
         let finish = move || {

@@ -8,5 +8,6 @@ mod metric;
 pub(crate) mod patterns;
 pub(crate) mod querier;
 mod query;
+pub(crate) mod spread;
 pub(crate) mod survey;
 pub(crate) mod tail;

@@ -2,6 +2,7 @@
 
 use crate::evaluate::deleted;
 use crate::metrics::Metrics;
+use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
 use crate::request::budget::MemoryPool;
 use crate::request::caller::{Caller, QueryTags};
@@ -28,6 +29,7 @@ use skald_rpc::Ingester;
 use skald_store::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// What waiting queries may hold, as a part of what running ones may.
 const WAITING_SHARE: u64 = 4;
@@ -50,6 +52,7 @@ pub struct Parts {
 pub struct Querier {
     inner: Arc<Inner>,
     rewrites: Rewrites,
+    peers: Peers,
 }
 
 struct Inner {
@@ -62,6 +65,8 @@ struct Inner {
     clock: Arc<dyn Clock>,
     config: Arc<Config>,
     queue: Queue,
+    /// Bounds the fragments that are counted for other queriers.
+    fragment_places: Semaphore,
     tails: Tails,
     cache: Arc<ResultCache>,
     metrics: Metrics,
@@ -87,17 +92,31 @@ impl Querier {
             limits,
             clock: seams.clock,
             tails: Tails::new(config.server.http_listen_conn_limit, metrics.tail_active.clone()),
+            fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.querier.result_cache_size.0, metrics.clone())),
             config,
             metrics,
         };
-        Querier { inner: Arc::new(inner), rewrites: Rewrites::ALL }
+        Querier { inner: Arc::new(inner), rewrites: Rewrites::ALL, peers: Arc::new(Vec::new) }
     }
 
     /// The same querier, whose plans use these rewrites alone. Answers do not depend on it.
     pub fn with_rewrites(&self, rewrites: Rewrites) -> Self {
-        Querier { inner: self.inner.clone(), rewrites }
+        Querier { rewrites, ..self.clone() }
+    }
+
+    /// The same querier, which shares large metric queries with others. Answers do not depend on it.
+    pub fn with_peers(&self, peers: Peers) -> Self {
+        Querier { peers, ..self.clone() }
+    }
+
+    pub(crate) fn peers(&self) -> Vec<Peer> {
+        (self.peers)()
+    }
+
+    pub(crate) fn fragment_places(&self) -> &Semaphore {
+        &self.inner.fragment_places
     }
 
     pub(crate) fn rewrites(&self) -> Rewrites {

@@ -9,6 +9,7 @@ use crate::request::query::QueryRequest;
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites, plan};
 use skald_model::Timestamp;
+use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,6 +69,8 @@ impl Querier {
     }
 
     async fn answer(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Answer, QueryError> {
+        let PlanParams { start, end, step, now, max_series, .. } = *params;
+        let query = FragmentQuery { text: text.to_owned(), start, end, step, now, max_series: max_series as u64 };
         let (work, text, params) = (caller.work().clone(), text.to_owned(), params.clone());
         let make = move || {
             let expr = skald_logql::parse(&text)?;
@@ -79,7 +82,7 @@ impl Querier {
         };
         match caller.work().on_pool(make).await? {
             Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
-            Plan::Metric(plan) => self.metric(caller, plan, Vec::new()).await,
+            Plan::Metric(plan) => self.metric(caller, plan, Vec::new(), Some(&query)).await,
         }
     }
 }

@@ -100,7 +100,7 @@ impl Querier {
                 return self.query(&caller, instant(query, at)).await;
             };
             caller.work().record().asked("metric", &query.text, (at, at), None);
-            let mut answer = self.in_turn(&caller, self.metric(&caller, plan, counted)).await?;
+            let mut answer = self.in_turn(&caller, self.metric(&caller, plan, counted, None)).await?;
             answer.cut_series(caller.limits().max_query_series);
             caller.work().record().answered(&answer.stats, answer.warnings.len());
             Ok(answer)

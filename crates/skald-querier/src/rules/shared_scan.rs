@@ -6,7 +6,7 @@ use crate::evaluate::{Laziness, Reading};
 use crate::sources::StreamSources;
 use crate::sources::unit::units;
 use crate::{Caller, Querier, QueryError};
-use skald_logql::exec::{Batch, Columns, EvalError, LeafState, Needs, Probe, RangeLeaf, Selection, Stats};
+use skald_logql::exec::{Batch, Columns, EvalError, LeafState, Needs, Probe, RangeLeaf, Reduction, Selection, Stats};
 use skald_logql::plan::{LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
     }
     let probes: Vec<Probe> = leaves.iter().map(|leaf| leaf.pipeline().block_probe().clone()).collect();
     let probe = probes.iter().find(|probe| probe.is_anything()).cloned().unwrap_or(Probe::Any(probes));
-    Reading { needs, probe, laziness: Laziness::Whole }
+    Reading { needs, probe, reduction: Reduction::None, laziness: Laziness::Whole }
 }
 
 /// The state of each leaf; `None` once it has failed.

@@ -34,7 +34,7 @@ pub(crate) async fn gather(
         let matcher = Arc::new(MatchingWanted { view, wanted: wanted.clone() });
         let view = &matcher.view;
         let selectors = vec![view.selector().to_string()];
-        let in_memory = memory::select(ingester, reader, view.tenant(), selectors, range, false).await?;
+        let in_memory = memory::select(ingester, reader, view.tenant(), selectors, range, memory::Part::RowsFor(wanted.pipeline())).await?;
         let look_up = async {
             let _store = reader.work.reads_store();
             let tables = Tables::look_up(reader, view.tenant(), range, &in_memory, &HashSet::new()).await;

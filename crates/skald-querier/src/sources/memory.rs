@@ -3,6 +3,7 @@
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
 use futures::TryStreamExt;
+use skald_logql::exec::Pipeline;
 use skald_model::{DiskId, GenerationPart, TenantId, TimeRange};
 use skald_rpc::{Covered, Ingester, SelectError, SelectRequest, Selected, SelectedRows};
 use skald_store::Told;
@@ -30,6 +31,14 @@ pub(crate) fn steps(rows: &[SelectedRows]) -> usize {
     rows.iter().flat_map(|rows| &rows.streams).map(|stream| 1 + stream.chunks.len()).sum()
 }
 
+/// What is asked for of streams.
+pub(crate) enum Part<'a> {
+    Labels,
+    Rows,
+    /// At least the rows that can pass.
+    RowsFor(&'a Pipeline),
+}
+
 /// Asks for a tenant's streams that any of `selectors` matches.
 pub(crate) async fn select(
     ingester: &dyn Ingester,
@@ -37,11 +46,16 @@ pub(crate) async fn select(
     tenant: &TenantId,
     selectors: Vec<String>,
     range: TimeRange,
-    labels_only: bool,
+    part: Part<'_>,
 ) -> Result<InMemory, QueryError> {
     let with_objects = reader.catalog.needs_telling();
+    let labels_only = matches!(part, Part::Labels);
+    // Within one process rows are shared, which costs less than leaving some out.
+    let line_filters =
+        if let (Part::RowsFor(pipeline), true) = (part, with_objects) { pipeline.line_filters_text() } else { String::new() };
     let request = SelectRequest {
         selectors,
+        line_filters,
         range,
         labels_only,
         with_objects,

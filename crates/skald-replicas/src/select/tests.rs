@@ -10,6 +10,7 @@ fn request(selector: &str) -> SelectRequest {
     let selectors = vec![selector.to_owned()];
     SelectRequest {
         selectors,
+        line_filters: String::new(),
         range: TimeRange::ALL,
         labels_only: false,
         with_objects: true,

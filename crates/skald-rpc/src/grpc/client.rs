@@ -1,3 +1,4 @@
+use super::channel::{InvalidAddress, Timer, channel, in_time, timer};
 use super::errors::Failed;
 use super::rows::{Joined, tail_batch};
 use super::values::{Damaged, covered, durability, put_placement, refusal};
@@ -9,36 +10,20 @@ use crate::{
 };
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use futures::future::{BoxFuture, Either, FutureExt, pending, select};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt, try_unfold};
-use hyper::rt::Executor;
-use hyper_util::rt::TokioIo;
-use skald_model::seam::{Clock, Connection, Seams, Spawner};
+use skald_model::seam::{Clock, Seams};
 use skald_model::{DiskId, ErrorKind, StreamRows, TenantId};
 use skald_proto::encode_frame;
 use skald_proto::skald::v1 as wire;
 use skald_proto::skald::v1::ingester_client;
-use std::io;
 use std::ops::Range;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tonic::metadata::{MetadataMap, MetadataValue};
-use tonic::transport::{Channel, Endpoint, Uri};
+use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Longest that a connection may take to be made, and that calls wait for it.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Silence after which the ingester is asked whether it is still there, and how long its answer may take before all calls of it fail.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(4);
-/// Room for the texts of errors, which stand among the headers.
-const HEADER_BYTES_MAX: u32 = 64 << 10;
-/// Bytes of an answer that come before they are read. All answers of a connection share a window too: it is the largest that there is, since one that is full of
-/// what nobody reads yet would stop all other calls.
-const ANSWER_WINDOW: u32 = 2 << 20;
-const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 /// Larger messages are damaged. Answers come in small pieces, but a piece has at least a row, and a row may be as large as a push.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
 
@@ -52,11 +37,6 @@ pub struct CallSettings {
     /// Whether pushes are compressed, for ingesters that take it.
     pub compress: bool,
 }
-
-/// The address is not of the form `host:port`.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("address '{0}' of an ingester is not of the form host:port")]
-pub struct InvalidAddress(pub String);
 
 /// An ingester in another process, over one connection that is made when it is needed, and again when it broke.
 #[derive(Clone)]
@@ -76,27 +56,8 @@ impl IngesterClient {
     /// # Errors
     /// [`InvalidAddress`]
     pub fn connect_lazy(address: &str, seams: &Seams, views: Arc<ViewNumbers>, settings: CallSettings) -> Result<Self, InvalidAddress> {
-        let invalid = || InvalidAddress(address.to_owned());
-        let uri: Uri = format!("http://{address}").parse().map_err(|_| invalid())?;
-        let parts = uri.host().zip(uri.port_u16());
-        if parts.is_none_or(|(host, port)| host.is_empty() || format!("{host}:{port}") != address) {
-            return Err(invalid());
-        }
-        let endpoint = Endpoint::from(uri)
-            .executor(Tasks(Arc::clone(&seams.spawner)))
-            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-            .keep_alive_timeout(KEEPALIVE_TIMEOUT)
-            .keep_alive_while_idle(true)
-            .http2_max_header_list_size(HEADER_BYTES_MAX)
-            .initial_stream_window_size(ANSWER_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW);
-        let address: Arc<str> = address.into();
-        let (seams, to) = (seams.clone(), Arc::clone(&address));
-        let clock = Arc::clone(&seams.clock);
-        let connector = tower::service_fn(move |_: Uri| connect(Arc::clone(&to), seams.clone()));
-        let calls = ingester_client::IngesterClient::new(endpoint.connect_with_connector_lazy(connector))
-            .max_decoding_message_size(ANSWER_BYTES_MAX);
-        Ok(IngesterClient { address, calls, views, settings, clock, version: Arc::default() })
+        let calls = ingester_client::IngesterClient::new(channel(address, seams)?).max_decoding_message_size(ANSWER_BYTES_MAX);
+        Ok(IngesterClient { address: address.into(), calls, views, settings, clock: seams.clock.clone(), version: Arc::default() })
     }
 
     /// A request with the numbers that go with each, and what trace it is part of.
@@ -148,7 +109,7 @@ impl IngesterClient {
     }
 
     fn timer(&self, time_left: Option<Duration>) -> Timer {
-        time_left.map_or_else(|| pending().boxed(), |time_left| self.clock.sleep(time_left))
+        timer(self.clock.as_ref(), time_left)
     }
 
     fn failed(&self, status: impl Into<Status>) -> Failed {
@@ -173,33 +134,6 @@ impl IngesterClient {
 }
 
 type RowStream = BoxStream<'static, Result<SelectedRows, SelectError>>;
-
-/// Completes when a caller waits no longer.
-type Timer = BoxFuture<'static, ()>;
-
-async fn in_time<T>(timer: &mut Timer, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-    // The timer is looked at first: the library has one for the same time, and says something else then.
-    match select(timer, pin!(work)).await {
-        Either::Left(_) => Err(Status::deadline_exceeded("no answer in time")),
-        Either::Right((done, _)) => done,
-    }
-}
-
-async fn connect(address: Arc<str>, seams: Seams) -> io::Result<TokioIo<Box<dyn Connection>>> {
-    match select(seams.network.connect(&address), seams.clock.sleep(CONNECT_TIMEOUT)).await {
-        Either::Left((connection, _)) => Ok(TokioIo::new(connection?)),
-        Either::Right(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no connection in time")),
-    }
-}
-
-/// Runs the tasks of a connection.
-struct Tasks(Arc<dyn Spawner>);
-
-impl Executor<BoxFuture<'static, ()>> for Tasks {
-    fn execute(&self, task: BoxFuture<'static, ()>) {
-        self.0.spawn("ingester client", task);
-    }
-}
 
 /// As an ingester refuses a push that no record of its log can hold.
 fn too_large(batch: &PushBatch, message: String) -> PushError {
@@ -242,9 +176,9 @@ impl Ingester for IngesterClient {
     }
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
+        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
         let (tenant, start, end) = (tenant.clone(), range.start.0, range.end.0);
-        let message = wire::SelectRequest { tenant: tenant.to_string(), selectors, start, end, labels_only, with_objects };
+        let message = wire::SelectRequest { tenant: tenant.to_string(), selectors, line_filters, start, end, labels_only, with_objects };
         let mut request = self.request(message);
         time_left.into_iter().for_each(|time_left| request.set_timeout(time_left));
         let mut timer = self.timer(time_left);

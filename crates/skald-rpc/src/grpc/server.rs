@@ -93,11 +93,20 @@ impl Service for Adapter {
 
     async fn select(&self, request: Request<wire::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let time_left = time_left(request.metadata().as_ref())?;
-        let wire::SelectRequest { tenant: id, selectors, start, end, labels_only, with_objects } = request.into_inner();
+        let wire::SelectRequest { tenant: id, selectors, line_filters, start, end, labels_only, with_objects } = request.into_inner();
         let tenant = tenant(&id)?;
         let range = TimeRange::new(Timestamp(start), Timestamp(end));
         // Who asks counts what comes.
-        let request = SelectRequest { selectors, range, labels_only, with_objects, room: u64::MAX, time_left, replies: Replies::default() };
+        let request = SelectRequest {
+            selectors,
+            line_filters,
+            range,
+            labels_only,
+            with_objects,
+            room: u64::MAX,
+            time_left,
+            replies: Replies::default(),
+        };
         let selected = self.ingester.select(&tenant, request).await.map_err(|error| put_select_error(&error))?;
         let covered = selected.covered.iter().map(put_covered).collect();
         let head = wire::SelectResponse { covered, missing: selected.missing, ..Default::default() };
@@ -123,7 +132,7 @@ impl Service for Adapter {
     }
 }
 
-fn tenant(id: &str) -> Result<TenantId, Damaged> {
+pub(super) fn tenant(id: &str) -> Result<TenantId, Damaged> {
     TenantId::parse(id).map_err(|error| Damaged(error.to_string()))
 }
 
@@ -138,7 +147,7 @@ fn read_responses(mut data: Bytes) -> impl Iterator<Item = wire::ReadResponse> +
 }
 
 /// What `grpc-timeout` says: up to eight digits and a unit.
-fn time_left(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
+pub(super) fn time_left(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
     let parsed = value.to_str().ok().and_then(|text| {
         let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;

@@ -40,6 +40,7 @@ pub fn request(selector: &str) -> SelectRequest {
     let range = TimeRange::new(Timestamp(-5), Timestamp(i64::MAX));
     SelectRequest {
         selectors: vec![selector.to_owned()],
+        line_filters: String::new(),
         range,
         labels_only: false,
         with_objects: true,

@@ -68,6 +68,17 @@ impl DataObject {
         Arc::new(DataObject::new(u64::MAX, name, size))
     }
 
+    /// An object in the store of which another process told. It is no table's here, and caches know it by its name.
+    pub fn stored(name: ObjectName, size: u64) -> Arc<Self> {
+        let id = 1 << 63 | xxhash_rust::xxh3::xxh3_64_with_seed(name.to_string().as_bytes(), size);
+        Arc::new(DataObject::new(id, name, size))
+    }
+
+    /// Whether only its ingester is known to have it.
+    pub fn is_queued(&self) -> bool {
+        self.is_queued.load(Ordering::Acquire)
+    }
+
     /// Number of the object in this process.
     pub fn id(&self) -> u64 {
         self.id

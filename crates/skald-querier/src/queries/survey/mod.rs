@@ -189,7 +189,8 @@ impl<S: Survey> Asking<S> {
         avoid: &HashSet<String>,
     ) -> Result<Option<String>, QueryError> {
         let selectors = views.iter().map(|view| view.selector().to_string()).collect();
-        let in_memory = memory::select(ingester, &self.reader, tenant, selectors, self.range, !S::COUNTS).await?;
+        let part = if S::COUNTS { memory::Part::Rows } else { memory::Part::Labels };
+        let in_memory = memory::select(ingester, &self.reader, tenant, selectors, self.range, part).await?;
         let _store = self.reader.work.reads_store();
         let tables = Tables::look_up(&self.reader, tenant, self.range, &in_memory, avoid).await;
         self.warnings.extend(tables.warnings);
