@@ -96,6 +96,19 @@ impl<'a> Words<'a> {
     }
 }
 
+/// Whether an encoded column has the bytes that `value` would be stored as.
+pub(crate) fn may_hold(encoded: &[u8], value: &[u8]) -> bool {
+    let mut stored = Vec::new();
+    match encoded.first() {
+        Some(&HEX) if is_hex(value) => put_hex(&mut stored, value),
+        Some(&UUID) if is_uuid(value) => put_uuid(&mut stored, value),
+        Some(&(HEX | UUID)) => return false,
+        Some(&(DICTIONARY | BYTES)) => stored.extend_from_slice(value),
+        _ => return true,
+    }
+    memchr::memmem::find(encoded, &stored).is_some()
+}
+
 /// Decodes what [`encode`] made of a column of `rows` rows.
 pub(crate) fn decode(mut reader: Reader<'_>, rows: usize, name: Arc<str>, derived: bool) -> Result<Column, FormatError> {
     let column = match reader.u8()? {
@@ -139,9 +152,11 @@ fn decode_dictionary(reader: &mut Reader<'_>, rows: usize, name: Arc<str>, deriv
 /// Ends of values from their stored lengths, each of which stands for `scale` bytes.
 fn lengths(reader: &mut Reader<'_>, rows: usize, scale: u64) -> Result<Vec<u32>, FormatError> {
     let (mut ends, mut end) = (Vec::with_capacity(rows), 0u64);
-    unpack(reader, rows, |len| {
-        end = end.saturating_add(len.saturating_mul(scale));
-        ends.push(end as u32);
+    unpack(reader, rows, |lens| {
+        ends.extend(lens.iter().map(|len| {
+            end = end.saturating_add(len.saturating_mul(scale));
+            end as u32
+        }))
     })?;
     if end > 2 * PART_RAW_MAX as u64 { Err(reader.malformed("values are too long")) } else { Ok(ends) }
 }
@@ -217,6 +232,7 @@ mod tests {
         let found = decode(Reader::new(&out, Part::Info, 0), values.len(), "n".into(), false).expect("just encoded");
         let found: Vec<Vec<u8>> = (0..values.len()).map(|row| found.value(row).to_vec()).collect();
         assert_eq!(found, values);
+        assert!(values.iter().step_by(50).all(|value| may_hold(&out, value)) && !may_hold(&out, b"0123456789abcdef"));
         out.len()
     }
 

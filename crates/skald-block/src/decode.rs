@@ -34,7 +34,7 @@ impl Decoder {
         let mut reader = extent.reader(&raw);
         let unit = reader.varint()?;
         let mut times = Vec::with_capacity(block.rows as usize);
-        unpack(&mut reader, block.rows as usize, |steps| times.push(steps as i64))?;
+        unpack(&mut reader, block.rows as usize, |steps| times.extend(steps.iter().map(|step| *step as i64)))?;
         reader.finish()?;
         for run in &block.runs {
             // Before the first row of a run stands the run's earliest time, so its step is 0.
@@ -62,9 +62,11 @@ impl Decoder {
         let raw = extent.open(stored, &mut self.unpacker)?;
         let mut reader = extent.reader(&raw);
         let (mut ends, mut end) = (Vec::with_capacity(block.rows as usize), 0u64);
-        unpack(&mut reader, block.rows as usize, |len| {
-            end = end.saturating_add(len);
-            ends.push(end as u32);
+        unpack(&mut reader, block.rows as usize, |lens| {
+            ends.extend(lens.iter().map(|len| {
+                end = end.saturating_add(*len);
+                end as u32
+            }))
         })?;
         reader.finish()?;
         let start_of = |row: u32| if row == 0 { 0 } else { ends[row as usize - 1] };
@@ -108,6 +110,11 @@ impl Decoder {
     pub fn column(&mut self, block: &BlockEntry, column: &ColumnEntry, stored: &[u8]) -> Result<Column, FormatError> {
         let raw = column.extent.open(stored, &mut self.unpacker)?;
         column::decode(column.extent.reader(&raw), block.rows as usize, column.name.clone(), column.derived)
+    }
+
+    /// False when no row of a metadata column has this value. Much cheaper than decoding it; damage rules nothing out.
+    pub fn may_hold(&mut self, column: &ColumnEntry, stored: &[u8], value: &[u8]) -> bool {
+        column.extent.open(stored, &mut self.unpacker).map_or(true, |raw| column::may_hold(&raw, value))
     }
 
     /// All rows of a block, from the bytes of [`BlockEntry::range`].

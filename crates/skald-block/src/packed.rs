@@ -41,8 +41,9 @@ fn pack_group(out: &mut Vec<u8>, group: &[u64], min: u64, width: u32) {
     }
 }
 
-/// Takes `count` numbers off `reader` and hands each to `each`.
-pub(crate) fn unpack(reader: &mut Reader<'_>, count: usize, mut each: impl FnMut(u64)) -> Result<(), FormatError> {
+/// Takes `count` numbers off `reader` and hands them to `each`, a group at a time.
+pub(crate) fn unpack(reader: &mut Reader<'_>, count: usize, mut each: impl FnMut(&[u64])) -> Result<(), FormatError> {
+    let (mut stored, mut group) = ([0; 8 * GROUP + PADDING], [0; GROUP]);
     let mut left = count;
     while left > 0 {
         let len = left.min(GROUP);
@@ -51,26 +52,25 @@ pub(crate) fn unpack(reader: &mut Reader<'_>, count: usize, mut each: impl FnMut
             return Err(reader.malformed("a bit width is out of range"));
         }
         let bytes = (len * width as usize).div_ceil(8);
-        let with_padding = reader.rest().get(..bytes + PADDING).ok_or_else(|| reader.malformed("it ends early"))?;
-        unpack_group(with_padding, len, min, width, &mut each);
-        reader.take(bytes)?;
+        stored[..bytes].copy_from_slice(reader.take(bytes)?);
+        unpack_group(&stored, min, width as usize, &mut group);
+        each(&group[..len]);
         left -= len;
     }
     reader.take(PADDING).map(|_| ())
 }
 
+/// With buffers of a known size no load needs a check.
 #[inline]
-fn unpack_group(bytes: &[u8], len: usize, min: u64, width: u32, each: &mut impl FnMut(u64)) {
-    let load = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
-    match width {
-        0 => (0..len).for_each(|_| each(min)),
-        64 => (0..len).for_each(|i| each(min.wrapping_add(load(8 * i)))),
-        _ => {
-            let mask = (1u64 << width) - 1;
-            for i in 0..len {
-                let bit = i * width as usize;
-                each(min.wrapping_add(load(bit >> 3) >> (bit & 7) & mask));
-            }
+fn unpack_group(bytes: &[u8; 8 * GROUP + PADDING], min: u64, width: usize, group: &mut [u64; GROUP]) {
+    let mask = 1u64.checked_shl(width as u32).map_or(u64::MAX, |beyond| beyond - 1);
+    // Every eighth number begins at the same bit of its byte.
+    for first in 0..8 {
+        let (byte, shift) = (first * width / 8, first * width % 8);
+        for eighth in 0..GROUP / 8 {
+            let at = (byte + eighth * width) % (8 * GROUP);
+            let word = u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
+            group[first + 8 * eighth] = min.wrapping_add(word >> shift & mask);
         }
     }
 }
@@ -85,7 +85,7 @@ mod tests {
         let mut out = Vec::new();
         pack(&mut out, values);
         let (mut reader, mut found) = (Reader::new(&out, Part::Info, 0), Vec::new());
-        unpack(&mut reader, values.len(), |value| found.push(value)).expect("just packed");
+        unpack(&mut reader, values.len(), |group| found.extend_from_slice(group)).expect("just packed");
         assert_eq!(found, values);
         reader.finish().expect("all of it was read");
     }
@@ -106,7 +106,7 @@ mod tests {
         #[test]
         fn random_bytes_are_an_error_or_numbers(bytes in proptest::collection::vec(any::<u8>(), 0..200), count in 0usize..300) {
             let mut seen = 0;
-            let result = unpack(&mut Reader::new(&bytes, Part::Info, 0), count, |_| seen += 1);
+            let result = unpack(&mut Reader::new(&bytes, Part::Info, 0), count, |group| seen += group.len());
             prop_assert!(result.is_err() || seen == count);
         }
     }

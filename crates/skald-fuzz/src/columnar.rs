@@ -72,7 +72,7 @@ fn read_in_every_way(entry: &FrameEntry, stored: &[u8]) -> bool {
     let Ok(mut frame) = decoder.columnar(entry, stored) else { return false };
     let found = frame.candidates(&FilterQuery::Contains { literal: b":200,\"a".to_vec(), ignore_case: true });
     assert!(found.iter().flatten().all(|found| found.len() == entry.rows as usize));
-    let projection = frame.project(&ShortKeys);
+    let projection = frame.project(&ShortKeys, entry.rows as usize / 4..entry.rows as usize);
     assert!(projection.iter().flatten().all(|found| found.ids.iter().all(|id| (*id as usize) < found.lines.ends.len())));
     let lines = [1, 3, 31].map(|stride| frame.lines(&(0..entry.rows).step_by(stride).collect::<Vec<_>>()));
     for text in lines.iter().flatten() {

@@ -3,6 +3,7 @@
 //! The query's own parser reads them, so there is no second reading of JSON or logfmt whose answers could differ. Short lines repeat often, and each
 //! distinct one is put together once.
 
+use super::frame::counts;
 use super::render::is_pattern;
 use super::shape::Shapes;
 use super::{COLUMNS_MAX, ColumnarFrame, SLOT, Syntax, Text};
@@ -24,35 +25,38 @@ pub trait FieldChoice {
 #[derive(Debug)]
 pub struct Projection {
     pub lines: Text,
-    /// By row, the number of its line.
+    /// By row of the frame, the number of its line. It means nothing for rows that were not asked for.
     pub ids: Vec<u32>,
 }
 
 impl ColumnarFrame<'_> {
-    /// Reads the columns of the chosen fields alone. `None` where no line can be reduced.
+    /// Reads the columns of the chosen fields alone, for `rows`. `None` where no line can be reduced.
     ///
     /// # Errors
     /// When the frame is not what was written.
-    pub fn project(&mut self, choice: &dyn FieldChoice) -> Result<Option<Projection>, FormatError> {
-        if !self.shapes.list.iter().any(|shape| shape.syntax.is_some_and(|syntax| choice.reduces(syntax))) {
+    pub fn project(&mut self, choice: &dyn FieldChoice, rows: Range<usize>) -> Result<Option<Projection>, FormatError> {
+        let used = counts(&self.rows[rows.clone()], self.shapes.list.len());
+        if !self.shapes.list.iter().zip(&used).any(|(shape, rows)| *rows > 0 && shape.syntax.is_some_and(|syntax| choice.reduces(syntax))) {
             return Ok(None);
         }
-        let view = self.view(choice);
+        let view = self.view(choice, &used);
         view.slots.iter().try_for_each(|slot| self.load(usize::from(slot.column)))?;
-        let (ids, firsts) = self.distinct_rows(&view);
+        let (ids, firsts) = self.distinct_rows(&view, rows);
         Ok(Some(Projection { lines: self.render(&view, &firsts)?, ids }))
     }
 
-    fn view(&mut self, choice: &dyn FieldChoice) -> Shapes {
+    /// Shapes of which no row is `used` become empty.
+    fn view(&mut self, choice: &dyn FieldChoice, used: &[u32]) -> Shapes {
         let mut view = Shapes::default();
         for (number, shape) in self.shapes.list.iter().enumerate() {
             let (text, slots) = (shape.text.range(), self.shapes.slots_of(number));
-            let syntax = shape.syntax.filter(|syntax| choice.reduces(*syntax));
+            let syntax = shape.syntax.filter(|syntax| used[number] > 0 && choice.reduces(*syntax));
             let (text, kept) = match syntax.and_then(|syntax| reduce(syntax, &self.texts[text.clone()], choice)) {
                 Some(Reduced { text, slots }) => {
                     self.texts.extend_from_slice(&text);
                     (self.texts.len() - text.len()..self.texts.len(), slots)
                 }
+                None if used[number] == 0 => (0..0, Vec::new()),
                 None => (text, (0..slots.len()).collect()),
             };
             for (slot, place) in view.push(shape.syntax, &self.texts, text).iter_mut().zip(kept) {
@@ -63,7 +67,7 @@ impl ColumnarFrame<'_> {
     }
 
     /// By row the number of its line, and the first row of each line. Rows with the same shape and words, but no pattern, share one.
-    fn distinct_rows(&self, view: &Shapes) -> (Vec<u32>, Vec<u32>) {
+    fn distinct_rows(&self, view: &Shapes, rows: Range<usize>) -> (Vec<u32>, Vec<u32>) {
         let mut codes: Vec<Vec<usize>> = vec![Vec::new(); self.columns.len()];
         for column in view.slots.iter().map(|slot| usize::from(slot.column)) {
             if codes[column].is_empty() {
@@ -75,13 +79,16 @@ impl ColumnarFrame<'_> {
         let keys: Vec<Key<'_>> = (0..view.list.len()).map(|shape| self.key(view, shape, &codes, &mut combinations)).collect();
         let (mut known, mut firsts, mut next) = (vec![u32::MAX; combinations], Vec::new(), [0; COLUMNS_MAX]);
         let mut ids = vec![0; self.rows.len()];
-        for (row, (shape, id)) in self.rows.iter().zip(&mut ids).enumerate() {
+        for (row, (shape, id)) in self.rows[..rows.end].iter().zip(&mut ids).enumerate() {
             let Key { first, digits } = &keys[usize::from(*shape)];
             let mut combination = *first;
             for digit in digits {
                 let next = &mut next[usize::from(digit.column)];
                 combination += digit.codes[usize::from(digit.ids[*next])] * digit.weight;
                 *next += 1;
+            }
+            if row < rows.start {
+                continue;
             }
             let own = &mut { u32::MAX };
             let line = known.get_mut(combination).unwrap_or(own);

@@ -26,7 +26,8 @@ impl ColumnarFrame<'_> {
         match query {
             FilterQuery::And(all) => {
                 let mut found: Candidates = None;
-                for one in all {
+                let has_long = all.iter().any(|one| !is_short(one));
+                for one in all.iter().filter(|one| !has_long || !is_short(one)) {
                     found = match (found, self.search(one, left)?) {
                         (Some(one), Some(two)) => Some(one.into_iter().zip(two).map(|(one, two)| one & two).collect()),
                         (one, two) => one.or(two),
@@ -84,6 +85,16 @@ impl ColumnarFrame<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// Whether a text so short satisfies it that most rows will. Beside a longer one it is not worth a search.
+fn is_short(query: &FilterQuery) -> bool {
+    match query {
+        FilterQuery::And(all) => all.iter().all(is_short),
+        FilterQuery::Or(any) => any.iter().any(is_short),
+        FilterQuery::Contains { literal, .. } => literal.len() < 4,
+        FilterQuery::MetadataEquals { .. } => true,
     }
 }
 

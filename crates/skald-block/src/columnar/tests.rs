@@ -122,7 +122,7 @@ fn a_projection_reads_the_chosen_columns_and_writes_each_line_once() {
     let mut lines = requests();
     lines.extend(["at=noon status=ok", "no fields", "{\"status\":"].map(str::to_owned));
     with_frame(&lines, |mut frame| {
-        let Projection { lines, ids } = frame.project(&Keys("status")).expect("sound").expect("there are fields");
+        let Projection { lines, ids } = frame.project(&Keys("status"), 0..1003).expect("sound").expect("there are fields");
         assert_eq!(lines, text_of([r#"{"http":{"status":200}}"#, r#"{"http":{"status":500}}"#, " status=ok", "no fields", "{\"status\":"]));
         assert_eq!((&ids[106..109], &ids[1000..]), (&[0, 1, 0][..], &[2, 3, 4][..]));
         assert_eq!(frame.columns.iter().filter(|column| !column.ids.is_empty()).count(), 2, "the status, and the rare values");

@@ -81,6 +81,7 @@ impl Compactor {
         let rules = Rules {
             may_merge,
             target: self.config.merged_size(),
+            makes_columns: self.config.compactor.columnar_lines,
             is_over: table.id.day < Day::of(now),
             settled: self.has_copies.then(|| now.minus(2 * stored_within)),
         };

@@ -10,6 +10,8 @@ use std::sync::Arc;
 const SOURCES_MAX: usize = 64;
 /// Objects that suffice while more of them are on their way.
 const SOURCES_MIN: usize = 6;
+/// A smaller object gains too little from columns to be rewritten for them alone.
+const ALONE_BYTES_MIN: u64 = 128 << 10;
 
 /// What decides about the merges of a table.
 pub(super) struct Rules<M> {
@@ -17,6 +19,8 @@ pub(super) struct Rules<M> {
     pub(super) may_merge: M,
     /// Bytes from which on an object is large enough to stay.
     pub(super) target: u64,
+    /// Whether merging turns the lines of flushed objects into columns.
+    pub(super) makes_columns: bool,
     /// Whether the day is over.
     pub(super) is_over: bool,
     /// Where several ingesters flush copies of the same entries: those of earlier ones are all stored.
@@ -30,12 +34,15 @@ pub(super) struct Rules<M> {
 ///
 /// Neighbours in the table are merged, so that entries of one time keep their order. Where there are copies, neighbours are those of the same time, once all are stored: so one copy is left.
 pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -> Vec<Vec<Arc<DataObject>>> {
-    let Rules { may_merge, target, is_over, settled } = rules;
+    let Rules { may_merge, target, makes_columns, is_over, settled } = rules;
     let mut classes: BTreeMap<&str, Vec<&Arc<DataObject>>> = BTreeMap::new();
     for object in &table.objects {
         classes.entry(&object.name.class).or_default().push(object);
     }
-    let is_small = |object: &DataObject| object.size < *target && may_merge(object);
+    let shrinks = |object: &DataObject| *makes_columns && object.name.is_incoming() && object.size >= ALONE_BYTES_MIN;
+    // As columns, flushed lines take about two thirds of their room.
+    let size = |object: &DataObject| if shrinks(object) { object.size / 3 * 2 } else { object.size };
+    let is_small = |object: &DataObject| size(object) < *target && may_merge(object);
     let mut groups = Vec::new();
     for objects in classes.values_mut() {
         if let Some(settled) = settled {
@@ -43,8 +50,13 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
             objects.sort_by_key(|object| object.rows().map(|rows| rows.min_time));
         }
         for side_by_side in objects.chunk_by(|one, two| is_small(one) && is_small(two)) {
-            let sizes: Vec<u64> = side_by_side.iter().map(|object| object.size).collect();
-            groups.extend(cut(&sizes, *target, *is_over).into_iter().map(|group| side_by_side[group].iter().copied().cloned().collect()));
+            let sizes: Vec<u64> = side_by_side.iter().map(|object| size(object)).collect();
+            let mut cuts = cut(&sizes, *target, *is_over);
+            // What no neighbour will ever join becomes columns by itself.
+            let last = sizes.len() - 1;
+            let stays_alone = (*is_over || sizes[last] >= *target) && cuts.last().is_none_or(|group| group.end <= last);
+            cuts.extend((stays_alone && shrinks(side_by_side[last]) && may_merge(side_by_side[last])).then_some(last..last + 1));
+            groups.extend(cuts.into_iter().map(|group| side_by_side[group].iter().copied().cloned().collect()));
         }
     }
     groups

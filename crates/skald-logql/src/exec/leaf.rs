@@ -9,6 +9,7 @@ use super::samples::{SampleFold, Samples};
 use super::selector::Selector;
 use super::series_key::SeriesKey;
 use super::series_table::SeriesTable;
+use super::stencil::Stencils;
 use super::steps::{Differences, Span, SpanCursor, Windows};
 use super::top::contenders;
 use super::unwrap::Unwrapper;
@@ -193,7 +194,7 @@ impl LeafState {
             return Ok(stats);
         }
         self.scratch.row.begin(batch.labels);
-        let keying = if leaf.by_column && first == leaf.pipeline.step_count() { keying(&leaf, batch) } else { Keying::Row };
+        let keying = if leaf.by_column && first == leaf.pipeline.steps().len() { keying(&leaf, batch) } else { Keying::Row };
         stats.matched = match keying {
             Keying::One => self.count_one(batch, &selected)?,
             Keying::Word { column, ids, words } => self.count_words(batch, &selected, batch.columns[column].name(), ids, &words)?,
@@ -303,20 +304,28 @@ impl LeafState {
         let is_by_line = columns.is_empty() && leaf.pipeline.ignores_timestamps() && self.scratch.profile.is_none();
         let shared = batch.reduced.filter(|_| is_by_line);
         let mut fates = vec![Fate::Unknown; shared.map_or(0, |reduced| reduced.distinct.ends.len())];
-        selected.iter(batch.len()).try_for_each(|row| {
-            let own = &mut Fate::Unknown;
-            let fate = shared.map_or(own, |reduced| &mut fates[reduced.ids[row] as usize]);
-            if matches!(fate, Fate::Dropped) {
-                return Ok(());
-            }
+        let mut stencils =
+            shared.and(leaf.unwrap.as_ref()).and_then(|unwrap| Stencils::new(&leaf.pipeline, unwrap, &leaf.key, batch.labels));
+        let mut rows = selected.iter(batch.len());
+        while let Some(row) = rows.find(|row| !shared.is_some_and(|reduced| matches!(fates[reduced.ids[*row] as usize], Fate::Dropped))) {
             let span = cursor.span(batch.timestamps[row]);
             if span.is_empty() {
-                return Ok(());
+                continue;
             }
+            let own = &mut Fate::Unknown;
+            let fate = shared.map_or(own, |reduced| &mut fates[reduced.ids[row] as usize]);
             if matches!(fate, Fate::Unknown | Fate::Failed) {
-                self.scratch.row.begin_next();
-                self.scratch.row.add_row_metadata(batch, &columns, row);
-                *fate = self.fate(&leaf, first, Origin { line: batch.line(row), timestamp: batch.timestamps[row] }, &mut stream_series)?;
+                let line = batch.line(row);
+                if let Some((series, value)) = stencils.as_ref().and_then(|stencils| stencils.find(line)) {
+                    *fate = Fate::Counted { series, value };
+                } else {
+                    self.scratch.row.begin_next();
+                    self.scratch.row.add_row_metadata(batch, &columns, row);
+                    *fate = self.fate(&leaf, first, Origin { line, timestamp: batch.timestamps[row] }, &mut stream_series)?;
+                    if let (Some(stencils), Fate::Counted { series, .. }) = (&mut stencils, *fate) {
+                        stencils.learn(line, series, |name| self.scratch.row.get(name));
+                    }
+                }
             }
             matched += u64::from(!matches!(fate, Fate::Dropped));
             match (*fate, leaf.value) {
@@ -326,8 +335,7 @@ impl LeafState {
                 (Fate::Counted { series, .. }, _) => self.add(series, span, 1, self.line_len(batch, row)),
                 (Fate::Unknown | Fate::Dropped | Fate::Failed, _) => {}
             }
-            Ok(())
-        })?;
+        }
         Ok(matched)
     }
 

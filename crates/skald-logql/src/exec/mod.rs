@@ -38,6 +38,7 @@ mod scan;
 mod selector;
 mod series_key;
 mod series_table;
+mod stencil;
 mod steps;
 mod stream_test;
 mod text_parser;

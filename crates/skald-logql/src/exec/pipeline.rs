@@ -372,7 +372,10 @@ impl Pipeline {
 
     /// The rows that pass what can be decided column by column, and the first step that is left to decide row by row.
     pub(crate) fn select(&self, batch: &Batch<'_>, selection: &Selection, profile: &mut Option<Box<Profile>>) -> (Selection, usize) {
-        assert!(batch.lines.is_some() || self.parts.needs.lines == LineNeed::None, "lines are there where they are needed");
+        assert!(
+            batch.lines.is_some() || batch.reduced.is_some() || self.parts.needs.lines == LineNeed::None,
+            "lines are there where they are needed"
+        );
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
         if let (Some(lines), None) = (&batch.lines, &batch.reduced) {
@@ -427,9 +430,9 @@ impl Pipeline {
         self.parts.by_column == self.parts.steps.len()
     }
 
-    /// Number of steps that work on single entries.
-    pub(crate) fn step_count(&self) -> usize {
-        self.parts.steps.len()
+    /// The steps that work on single entries.
+    pub(crate) fn steps(&self) -> &[Step] {
+        &self.parts.steps
     }
 
     /// Runs the steps from `first` on over one entry; false drops it.

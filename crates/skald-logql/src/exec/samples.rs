@@ -386,7 +386,7 @@ impl Samples {
 }
 
 fn all_values(fold: SampleFold, run: &[Segment], windows: &Windows, step: usize) -> f64 {
-    let mut values: Vec<f64> = run.iter().flat_map(|segment| segment.values.iter().copied()).collect();
+    let mut values: Vec<f64> = run.iter().map(|segment| &segment.values[..]).collect::<Vec<_>>().concat();
     match fold {
         SampleFold::Quantile(q) => quantile(q, &mut values),
         _ => {
@@ -410,7 +410,9 @@ fn quantile(q: f64, values: &mut [f64]) -> f64 {
     if q > 1.0 {
         return f64::INFINITY;
     }
-    let order = |a: &f64, b: &f64| b.is_nan().cmp(&a.is_nan()).then(a.partial_cmp(b).unwrap_or(Ordering::Equal));
+    // With its sign set, what is no number comes first in the total order, which compares without a branch.
+    values.iter_mut().for_each(|value| *value = if value.is_nan() { f64::NAN.copysign(-1.0) } else { *value });
+    let order = f64::total_cmp;
     let rank = q * (values.len() - 1) as f64;
     let low = rank.floor() as usize;
     let weight = rank - rank.floor();

@@ -29,7 +29,7 @@ impl SeriesKey {
         }
     }
 
-    fn has(&self, name: &str) -> bool {
+    pub(super) fn has(&self, name: &str) -> bool {
         match self {
             SeriesKey::By(names) => names.binary_search_by(|n| n.as_str().cmp(name)).is_ok(),
             SeriesKey::Without { names, .. } => names.binary_search_by(|n| n.as_str().cmp(name)).is_err(),

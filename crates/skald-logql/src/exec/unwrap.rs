@@ -30,7 +30,7 @@ impl Unwrapper {
     /// The value of an entry; none when it has no such label, or a filter takes it out. One that does not convert is 0 and marks the entry.
     pub(crate) fn value(&self, row: &mut RowLabels) -> Option<f64> {
         let found = row.get(&self.label).filter(|value| !value.is_empty())?;
-        let value = match convert(self.conversion, &text(found)) {
+        let value = match self.convert(&text(found)) {
             Ok(value) => value,
             Err(details) => {
                 row.set_error(EXTRACTION_ERROR, Some(&details));
@@ -39,14 +39,18 @@ impl Unwrapper {
         };
         self.filters.iter().all(|filter| filter.eval(row)).then_some(value)
     }
-}
 
-fn convert(conversion: Option<Conversion>, text: &str) -> Result<f64, String> {
-    match conversion {
-        None => units::parse_float(text).map_err(|error| error.to_string()),
-        Some(Conversion::Bytes) => units::parse_size(text).map(|bytes| bytes as f64).map_err(|error| error.to_string()),
-        Some(Conversion::Duration | Conversion::DurationSeconds) => {
-            units::parse_go_duration(text).map(|nanos| nanos as f64 / 1e9).map_err(|error| error.to_string())
+    pub(super) fn label(&self) -> &str {
+        &self.label
+    }
+
+    pub(super) fn convert(&self, text: &str) -> Result<f64, String> {
+        match self.conversion {
+            None => units::parse_float(text).map_err(|error| error.to_string()),
+            Some(Conversion::Bytes) => units::parse_size(text).map(|bytes| bytes as f64).map_err(|error| error.to_string()),
+            Some(Conversion::Duration | Conversion::DurationSeconds) => {
+                units::parse_go_duration(text).map(|nanos| nanos as f64 / 1e9).map_err(|error| error.to_string())
+            }
         }
     }
 }

@@ -28,7 +28,7 @@ impl ParseFloatError {
 /// # Errors
 /// [`ParseFloatError`] for any other text, or a number too large.
 pub fn parse_float(text: &str) -> Result<f64, ParseFloatError> {
-    if let Some(value) = small_integer(text.as_bytes()) {
+    if let Some(value) = short_decimal(text.as_bytes()) {
         return Ok(value);
     }
     let syntax = || ParseFloatError::Syntax(text.to_owned());
@@ -59,13 +59,17 @@ pub fn parse_float(text: &str) -> Result<f64, ParseFloatError> {
     if value.is_infinite() { Err(ParseFloatError::Range(text.to_owned())) } else { Ok(sign * value) }
 }
 
-/// What most values are, without the detour.
-fn small_integer(bytes: &[u8]) -> Option<f64> {
+/// What most values are, without the detour. Digits and power of ten are both exact, so their quotient is rounded correctly.
+fn short_decimal(bytes: &[u8]) -> Option<f64> {
     if bytes.is_empty() || bytes.len() > 15 {
         return None;
     }
     let digit = |sum: u64, b: &u8| b.is_ascii_digit().then(|| sum * 10 + u64::from(b - b'0'));
-    bytes.iter().try_fold(0, digit).map(|value| value as f64)
+    let Some(point) = bytes.iter().position(|b| *b == b'.').filter(|point| *point > 0) else {
+        return bytes.iter().try_fold(0, digit).map(|value| value as f64);
+    };
+    let fraction = &bytes[point + 1..];
+    bytes[..point].iter().chain(fraction).try_fold(0, digit).map(|value| value as f64 / 10u64.pow(fraction.len() as u32) as f64)
 }
 
 fn underscores_separate_digits(text: &str) -> bool {

@@ -89,9 +89,12 @@ impl DecodedBlock {
         (!ends.is_empty()).then(|| Lines { bytes: &[], start: 0, ends }.slice(share.rows.clone()))
     }
 
-    /// Bytes of the lines of the wanted rows.
+    /// Bytes of the lines of the wanted rows; where lengths were not read, their share of the run's.
     pub(super) fn wanted_bytes(&self, share: &Share<'_>) -> u64 {
-        self.lengths(share).map_or(0, |lines| lines.selected_bytes(&share.wanted))
+        let run = &share.run.run;
+        self.lengths(share).map_or(u64::from(run.line_bytes) * share.wanted_len() as u64 / u64::from(run.rows), |lines| {
+            lines.selected_bytes(&share.wanted)
+        })
     }
 
     /// Evaluates the wanted rows of a share. Rows that were ruled out before count as looked at.

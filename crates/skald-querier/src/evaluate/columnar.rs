@@ -17,8 +17,10 @@ pub(super) fn read(
     reading: &Reading,
     state: &impl State,
 ) -> Result<FrameLines, FormatError> {
+    let spans = shares.iter().map(|share| share.in_frame(frame));
+    let span = spans.reduce(|one, two| one.start.min(two.start)..one.end.max(two.end)).unwrap_or_default();
     if let Reduction::Fields(fields) = &reading.reduction
-        && let Some(projection) = stored.project(&Choice(fields))?
+        && let Some(projection) = stored.project(&Choice(fields), span.clone())?
     {
         return Ok(FrameLines::Reduced(projection));
     }
@@ -31,7 +33,7 @@ pub(super) fn read(
     }
     if let Reduction::FieldsFirst(fields) = &reading.reduction
         && shares.iter().map(Share::wanted_len).sum::<usize>() > frame.rows as usize / FEW_ROWS
-        && let Some(projection) = stored.project(&Choice(fields))?
+        && let Some(projection) = stored.project(&Choice(fields), span)?
     {
         let lines = FrameLines::Reduced(projection);
         for share in &mut *shares {

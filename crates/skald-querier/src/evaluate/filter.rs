@@ -2,12 +2,12 @@
 
 use crate::evaluate::Outcome;
 use crate::request::error::QueryError;
-use crate::sources::fetch::BlockRef;
+use crate::sources::fetch::{BlockRef, RawBlock};
 use crate::sources::reader::Reader;
 use crate::sources::tables::OPEN_MAX;
 use crate::sources::unit::{Unit, UnitRun};
 use futures::{StreamExt, TryStreamExt};
-use skald_block::{BlockSet, FilterQuery, Syntax};
+use skald_block::{BlockSet, Decoder, FilterQuery, Syntax};
 use skald_logql::exec::{FieldParser, FieldUse, Probe};
 use skald_runtime::chain;
 use skald_store::OpenObject;
@@ -18,6 +18,8 @@ use std::sync::Arc;
 const STEPS_PER_UNIT: usize = 4;
 /// Blocks whose bits of a page are looked at in a step.
 const BLOCKS_PER_STEP: usize = 256;
+/// With more values than these, decoding a column costs less than searching it for each.
+const VALUE_SEARCHES_MAX: usize = 4;
 
 /// The units that may have a match. A filter that cannot be read passes everything: it costs time, not entries.
 pub(crate) async fn skip_blocks(
@@ -56,6 +58,16 @@ fn can_pass(block: &BlockRef, runs: &[UnitRun], fields: &FieldUse) -> bool {
     fields.can_pass(|parser, name| {
         let is_taken = block.entry().columns_named(name).next().is_some() || runs.iter().any(|run| run.labels.get(name).is_some());
         ranges.get(if parser == FieldParser::Json { Syntax::Json } else { Syntax::Logfmt }, name).filter(|_| !is_taken)
+    })
+}
+
+/// False when a block has passed its filter by chance: the fetched columns lack the metadata values that a probe asks for.
+pub(super) fn has_metadata(block: &BlockRef, runs: &[UnitRun], raw: &RawBlock, decoder: &mut Decoder, probe: &Probe) -> bool {
+    let mut searches = 0..VALUE_SEARCHES_MAX;
+    probe.may_match(&mut |_, _| true, &mut |name, value| {
+        let Some((value, _)) = value.zip(searches.next()) else { return true };
+        runs.iter().any(|run| run.labels.get(name).is_some())
+            || block.entry().columns_named(name).any(|column| decoder.may_hold(column, raw.part(&column.extent), value.as_bytes()))
     })
 }
 

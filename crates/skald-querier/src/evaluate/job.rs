@@ -3,7 +3,7 @@
 use super::block::{DecodedBlock, FrameLines, Share};
 use super::lent::{Lent, selection};
 use super::state::{Evaluation, State};
-use super::{Laziness, Outcome, Reading, columnar};
+use super::{Laziness, Outcome, Reading, columnar, filter};
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
@@ -174,6 +174,9 @@ impl<E: Evaluation> Shared<E> {
                         stats.memory_lines += found.rows;
                         stats.memory_bytes += found.line_bytes;
                         stats.post_filter_lines += found.matched;
+                    }
+                    (Unit::Block { block, runs }, Some(raw)) if !filter::has_metadata(&block, &runs, &raw, decoder, &self.how.probe) => {
+                        stats.blocks_skipped += 1;
                     }
                     (Unit::Block { block, runs }, Some(raw)) => {
                         let timer = self.work.time(Step::Decode);

@@ -124,6 +124,8 @@ impl RawBlock {
         let timestamps = decoder.timestamps(block, self.part(&block.timestamps))?;
         let line_ends = match needs.lines {
             LineNeed::None => Vec::new(),
+            // Whoever opens such a frame gets the ends with the lines.
+            LineNeed::Bytes if frames.0.is_empty() && block.frames.iter().all(|frame| frame.extent.codec == Codec::Columnar) => Vec::new(),
             LineNeed::Lengths | LineNeed::Bytes => decoder.line_ends(block, self.part(&block.line_lengths))?,
         };
         let wanted = block.frames.iter().filter(|frame| frames.wants(needs, frame));

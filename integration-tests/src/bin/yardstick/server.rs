@@ -165,7 +165,8 @@ impl Server {
             Processes::One { data, .. } => {
                 // What was merged stays for a while.
                 let live = files_below(data).into_iter().filter(|file| !file.parent().is_some_and(|folder| folder.ends_with("incoming")));
-                Ok(Some(format!("{cost}, bytes of lines ÷ bytes stored {:.2}", raw / bytes_of(live)? as f64)))
+                let merged = live.clone().filter(|file| file.parent().is_some_and(|folder| folder.ends_with("merged"))).count();
+                Ok(Some(format!("{cost}, merged into {merged} objects, bytes of lines ÷ bytes stored {:.2}", raw / bytes_of(live)? as f64)))
             }
             Processes::Cluster(cluster) => {
                 // So that they list the bucket now.
