@@ -1,8 +1,44 @@
 //! How the programs get memory from the system.
 
+use std::alloc::{GlobalAlloc, Layout};
+use tikv_jemallocator::Jemalloc;
+
 /// Entries are allocated by the threads that take pushes and freed by those that flush: jemalloc gives such memory back.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: Allocator = Allocator;
+
+/// Largest buffer that is zeroed by writing to it. Of a larger one much may never be touched.
+const WRITTEN_ZEROS_MAX: usize = 4 << 20;
+
+/// jemalloc, except that it would zero a buffer by handing its pages back to the kernel. Every block that is read would then fault them in again.
+struct Allocator;
+
+#[allow(unsafe_code, reason = "an allocator cannot be written without it")]
+// SAFETY: every call goes to jemalloc with the caller's arguments, and zeros are written only within a block that was just allocated.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        unsafe { Jemalloc.alloc(layout) }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        if layout.size() > WRITTEN_ZEROS_MAX {
+            return unsafe { Jemalloc.alloc_zeroed(layout) };
+        }
+        let block = unsafe { Jemalloc.alloc(layout) };
+        if !block.is_null() {
+            unsafe { block.write_bytes(0, layout.size()) };
+        }
+        block
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        unsafe { Jemalloc.realloc(block, layout, size) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        unsafe { Jemalloc.dealloc(block, layout) }
+    }
+}
 
 /// Freed memory goes back to the system within half a second. No huge pages: they keep memory that is mostly free.
 #[allow(unsafe_code, reason = "jemalloc reads its options from a symbol of this name")]
