@@ -4,7 +4,7 @@ mod plan;
 
 use crate::build::build_index_of;
 use crate::{BuildError, Compactor};
-use plan::{Rules, plan};
+use plan::{Rules, gains_from_columns, plan};
 use skald_block::{EncodedObject, WriterOptions};
 use skald_deletes::Cleaner;
 use skald_model::Day;
@@ -38,7 +38,7 @@ impl Compactor {
         }
         let started = self.seams.clock.monotonic();
         let is_late = || self.seams.clock.monotonic().saturating_sub(started) >= time;
-        let mut tables = self.catalog.mergeable();
+        let mut tables = self.catalog.mergeable(gains_from_columns);
         tables.sort_by(|one, two| (two.day, &one.tenant).cmp(&(one.day, &two.tenant)));
         // A part of each in turn: one large tenant does not keep the others waiting.
         while !tables.is_empty() && !is_late() {

@@ -39,7 +39,7 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
     for object in &table.objects {
         classes.entry(&object.name.class).or_default().push(object);
     }
-    let shrinks = |object: &DataObject| *makes_columns && object.name.is_incoming() && object.size >= ALONE_BYTES_MIN;
+    let shrinks = |object: &DataObject| *makes_columns && gains_from_columns(object);
     // As columns, flushed lines take about two thirds of their room.
     let size = |object: &DataObject| if shrinks(object) { object.size / 3 * 2 } else { object.size };
     let is_small = |object: &DataObject| size(object) < *target && may_merge(object);
@@ -60,6 +60,10 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
         }
     }
     groups
+}
+
+pub(super) fn gains_from_columns(object: &DataObject) -> bool {
+    object.name.is_incoming() && object.size >= ALONE_BYTES_MIN
 }
 
 /// Which of neighbours of these sizes to merge, the oldest first.

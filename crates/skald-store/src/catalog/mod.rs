@@ -387,10 +387,13 @@ impl Catalog {
         live.values().flat_map(BTreeMap::values).filter(|slot| slot.listed != Listed::Never).map(|slot| slot.table.id.clone()).collect()
     }
 
-    /// Tables with several live objects, as far as that is known without reading.
-    pub fn mergeable(&self) -> Vec<TableId> {
+    /// Tables with several live objects, or one that `is_enough`, as far as that is known without reading.
+    pub fn mergeable(&self, is_enough: impl Fn(&DataObject) -> bool) -> Vec<TableId> {
         let live = self.live.read();
-        let several = live.values().flat_map(BTreeMap::values).filter(|slot| slot.table.objects.len() > 1);
+        let several = live
+            .values()
+            .flat_map(BTreeMap::values)
+            .filter(|slot| slot.table.objects.len() > 1 || slot.table.objects.iter().any(|only| is_enough(only)));
         several.map(|slot| slot.table.id.clone()).collect()
     }
 

@@ -143,7 +143,8 @@ impl Server {
         }
         let pid = match &mut self.processes {
             Processes::One { command, child, .. } => {
-                child.kill().and_then(|()| child.wait())?;
+                // An orderly stop finishes the flush.
+                Command::new("kill").arg(child.id().to_string()).status().and_then(|_| child.wait())?;
                 *child = command.spawn()?;
                 child.id()
             }
