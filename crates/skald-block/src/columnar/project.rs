@@ -77,27 +77,19 @@ impl ColumnarFrame<'_> {
         }
         let mut combinations = 0;
         let keys: Vec<Key<'_>> = (0..view.list.len()).map(|shape| self.key(view, shape, &codes, &mut combinations)).collect();
-        let (mut known, mut firsts, mut next) = (vec![u32::MAX; combinations], Vec::new(), [0; COLUMNS_MAX]);
-        let mut ids = vec![0; self.rows.len()];
-        for (row, (shape, id)) in self.rows[..rows.end].iter().zip(&mut ids).enumerate() {
-            let Key { first, digits } = &keys[usize::from(*shape)];
-            let mut combination = *first;
-            for digit in digits {
-                let next = &mut next[usize::from(digit.column)];
-                combination += digit.codes[usize::from(digit.ids[*next])] * digit.weight;
-                *next += 1;
-            }
-            if row < rows.start {
-                continue;
-            }
+        let mut ids = combinations_of(&self.rows, &keys);
+        let (mut known, mut firsts) = (vec![u32::MAX; combinations], Vec::new());
+        for (row, id) in rows.clone().zip(&mut ids[rows.clone()]) {
             let own = &mut { u32::MAX };
-            let line = known.get_mut(combination).unwrap_or(own);
+            let line = known.get_mut(*id as usize).unwrap_or(own);
             if *line == u32::MAX {
                 *line = firsts.len() as u32;
                 firsts.push(row as u32);
             }
             *id = *line;
         }
+        ids[..rows.start].fill(0);
+        ids[rows.end..].fill(0);
         if firsts.len() > ids.len() / 2 {
             // Whole columns are put together faster than most of their values.
             firsts = (0..ids.len() as u32).collect();
@@ -121,6 +113,25 @@ impl ColumnarFrame<'_> {
         *combinations += count;
         Key { first: *combinations - count, digits }
     }
+}
+
+/// By row, the number of its combination; [`COMBINATIONS_MAX`] or more where it has none.
+fn combinations_of(rows: &[u16], keys: &[Key<'_>]) -> Vec<u32> {
+    let add = |sum: u32, digit: &Digit<'_>, id: u16| sum.saturating_add((digit.codes[usize::from(id)] * digit.weight) as u32);
+    if let [Key { first, digits }] = keys
+        && digits.iter().all(|digit| digit.ids.len() == rows.len())
+    {
+        // Each column has one value for each row.
+        let mut sums = vec![*first as u32; rows.len()];
+        digits.iter().for_each(|digit| sums.iter_mut().zip(digit.ids).for_each(|(sum, id)| *sum = add(*sum, digit, *id)));
+        return sums;
+    }
+    let mut next = [0; COLUMNS_MAX];
+    let mut add_next = |sum, digit: &Digit<'_>| {
+        next[usize::from(digit.column)] += 1;
+        add(sum, digit, digit.ids[next[usize::from(digit.column)] - 1])
+    };
+    rows.iter().map(|shape| &keys[usize::from(*shape)]).map(|key| key.digits.iter().fold(key.first as u32, &mut add_next)).collect()
 }
 
 /// Numbers the combinations of words that rows of one shape can have.

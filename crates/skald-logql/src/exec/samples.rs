@@ -110,6 +110,7 @@ impl Folded {
     fn add(&mut self, fold: SampleFold, value: f64, at: i64) {
         self.count += 1;
         match fold {
+            SampleFold::Sum | SampleFold::Rate => self.value += value,
             SampleFold::Avg => self.value = mean_step(self.value, value, self.count),
             SampleFold::Stdvar | SampleFold::Stddev => {
                 let distance = value - self.value;

@@ -50,7 +50,7 @@ struct Args {
     /// Seconds after the load for what both do then: removing logs, merging, giving memory back.
     #[arg(long, default_value_t = 10)]
     rest: u64,
-    /// How often each question is asked.
+    /// How often each question is asked, unless that takes over four seconds.
     #[arg(long, default_value_t = 9)]
     runs: usize,
     /// Instead of the questions, measure the evaluation of this many alerting rules.
@@ -64,6 +64,8 @@ struct Args {
     port: u16,
 }
 
+/// A server that has spent this long on a question is not asked it again.
+const QUESTION_MS_MAX: f64 = 4000.0;
 const DAY_NS: i64 = 86_400_000_000_000;
 
 fn main() -> ExitCode {
@@ -131,7 +133,9 @@ fn ask(args: &Args, servers: &[Server], corpus: &Corpus) -> Result<(), Box<dyn E
         let mut answers = vec![String::new(); servers.len()];
         for _ in 0..args.runs.max(1) {
             for (at, server) in servers.iter().enumerate() {
-                if let Some((took, answer)) = server.ask(&question, corpus)? {
+                if times[at].iter().sum::<f64>() < QUESTION_MS_MAX
+                    && let Some((took, answer)) = server.ask(&question, corpus)?
+                {
                     times[at].push(took.as_secs_f64() * 1e3);
                     answers[at] = answer;
                 }
