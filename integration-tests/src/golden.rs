@@ -53,7 +53,8 @@ pub fn compare(vector: &Value, answer: &Answer, rules: Rules) -> Result<Verdict,
     let text = String::from_utf8_lossy(&answer.body).into_owned();
     let is_server_error = status >= 500 && answer.status >= 400;
     must(status == answer.status || is_server_error, || format!("status {}, expected {status}; {text}", answer.status))?;
-    let json: Option<Value> = if text.starts_with(['{', '[']) { serde_json::from_str(&text).ok() } else { None };
+    let json: Option<Value> =
+        if text.starts_with(['{', '[']) || text.trim_end() == "null" { serde_json::from_str(&text).ok() } else { None };
     if status / 100 != 2 {
         let equal = match want.get("body_json") {
             Some(want) => json.as_ref() == Some(want),
@@ -79,6 +80,12 @@ fn without_times(text: &str) -> String {
 }
 
 fn json_equal(path: &str, ordered: bool, want: &Value, got: &Value, rules: Rules) -> Compared {
+    if path.ends_with("/delete") {
+        let mut got = got.clone();
+        let fields = got.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut).flatten();
+        fields.filter(|(name, _)| matches!(name.as_str(), "request_id" | "created_at")).for_each(|(_, value)| *value = "<any>".into());
+        return must(got == *want, || format!("{got}, expected {want}"));
+    }
     let (Some(wants), Some(gots)) = (want.as_object(), got.as_object()) else {
         return same_set("answer", want, got);
     };

@@ -1,212 +1,157 @@
-//! Taking out of stored objects what a tenant deleted, and streams that are kept for a shorter time than the others.
+//! Taking deleted and expired entries out of stored objects.
 
 use crate::Compactor;
+use crate::build::is_lasting;
 use crate::merging::{Failure, MERGES_MAX};
-use crate::stream_retention::StreamPeriods;
-use skald_deletes::{Cleaner, Deletion, Due};
-use skald_model::seam::run_on_pool;
-use skald_model::{Day, Labels, TenantId, Timestamp};
+use crate::removals::{Effect, Removals};
+use crate::retention::periods::Periods;
+use skald_deletes::{Deletion, InForce, LATE, Progress};
+use skald_model::{Day, TenantId, Timestamp};
 use skald_runtime::chain;
-use skald_store::{DataObject, TableId};
-use std::collections::{BTreeMap, HashSet};
+use skald_store::hash_chain::{ObjectRecord, Reason, Step};
+use skald_store::{DataObject, Merge, TableId};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
-/// Deletes that can no longer be cancelled.
-#[derive(Default)]
-pub(crate) struct DueDeletes(Due);
-
-/// What is to go of the objects of a day.
-#[derive(Clone)]
-struct Dirt {
-    deletions: Vec<Arc<Deletion>>,
-    /// Whether streams go whole, by their labels.
-    is_expired: Option<IsExpired>,
-    /// Tells this from what was to go at another time.
-    mark: String,
-}
-
-type IsExpired = Arc<dyn Fn(&Labels) -> bool + Send + Sync>;
-
-/// What came of a run over a tenant's days.
-#[derive(Default)]
-struct Report {
-    removed: BTreeMap<u64, u64>,
-    expired: u64,
-    /// Days with objects that may still hold what is to go.
-    left: Vec<Day>,
-}
-
-impl DueDeletes {
-    /// Those that reach into a day.
-    fn of_day(&self, day: Day) -> Vec<Arc<Deletion>> {
-        self.0.deletions.iter().filter(|deletion| deletion.reaches(day.range())).cloned().collect()
-    }
-
-    pub(crate) fn cleaner(&self, day: Day, is_expired: Option<IsExpired>) -> Cleaner {
-        let number = (self.0.number > 0).then_some(self.0.number);
-        Cleaner::new(number, self.of_day(day), is_expired.unwrap_or_else(|| Arc::new(|_| false)))
-    }
+/// What became of an object.
+enum Outcome {
+    Clean,
+    /// It cannot be read, or is not uploaded yet.
+    Skipped,
+    /// Its replacement, not published yet, and how many entries expired for which reason.
+    Replaced(Merge, Option<(&'static str, u64)>),
 }
 
 impl Compactor {
-    /// What is to be taken out of a tenant's objects. Nothing where that is not known, or the tenant only hides what it deletes.
-    pub(crate) async fn due_deletes(&self, tenant: &TenantId) -> DueDeletes {
+    /// The deletes that can no longer be cancelled. None for a tenant that only hides what it deletes.
+    pub(crate) fn due_deletes<'a>(&self, in_force: &'a InForce, tenant: &TenantId) -> &'a [Arc<Deletion>] {
         if self.limits.limits(tenant).deletion_mode != "filter-and-delete" {
-            return DueDeletes::default();
+            return &[];
         }
-        let until = self.seams.clock.now().minus(self.config.compactor.delete_request_cancel_period);
-        match self.deletes.in_force().await {
-            Ok(in_force) => DueDeletes(in_force.due(tenant, until)),
-            Err(error) => {
-                warn!(error = chain(&error), "the delete requests are not known, what they name stays in the store for now");
-                DueDeletes::default()
-            }
-        }
+        in_force.due(tenant, self.seams.clock.now().minus(self.config.compactor.delete_request_cancel_period))
     }
 
-    /// Notes in the requests what came of them. What cannot be noted now is missing in their counts.
-    pub(crate) async fn note_removed(&self, removed: &BTreeMap<u64, u64>, processed: &[u64]) {
-        self.metrics.removed_entries("deleted", removed.values().sum());
-        if (!removed.is_empty() || !processed.is_empty())
-            && let Err(error) = self.deletes.note(removed, processed).await
+    /// Notes in a tenant's requests how far they are. A count that cannot be noted now is still in the receipt.
+    pub(crate) async fn note(&self, tenant: &TenantId, progress: &Progress) {
+        self.metrics.removed_entries("deleted", progress.removed.values().sum());
+        if *progress != Progress::default()
+            && let Err(error) = self.deletes.note(tenant, progress).await
         {
-            warn!(error = chain(&error), "cannot note how far delete requests are");
+            warn!(%tenant, error = chain(&error), "cannot note how far delete requests are");
         }
     }
 
-    /// Rewrites the objects that hold something that is to go, where `now` is the time for retention.
+    /// Drops or rewrites the objects that hold something that is to go, where `now` is the time for retention.
     pub(crate) async fn clean_objects(&self, now: Timestamp) {
+        let mut tenants: BTreeSet<TenantId> = self.catalog.tenants().into_iter().collect();
+        tenants.extend(self.deletes.known().book.requests.iter().map(|request| request.tenant.clone()));
         let mut seen = HashSet::new();
-        for tenant in self.catalog.tenants() {
-            let (due, periods) = (self.due_deletes(&tenant).await, self.stream_periods(&tenant));
-            let mut report = Report::default();
-            for (day, _) in self.catalog.days(&tenant) {
-                let dirt = Dirt::of(&due, &periods, day, now);
-                if dirt.is_nothing() {
-                    continue;
-                }
-                let id = TableId { tenant: tenant.clone(), day };
-                let is_clean = self.clean_table(&id, &due, &dirt, &mut seen, &mut report).await.unwrap_or_else(|error| {
-                    self.metrics.clean_failures.inc();
-                    warn!(table = %id, error = chain(&error), "cannot take entries out of data objects, trying again later");
-                    false
-                });
-                if !is_clean {
-                    report.left.push(day);
-                }
-            }
-            self.metrics.removed_entries("retention_stream", report.expired);
-            let processed = self.processed(&tenant, &due, &report.left);
-            self.note_removed(&report.removed, &processed).await;
+        for tenant in &tenants {
+            self.clean_tenant(tenant, now, &mut seen).await;
         }
-        // Others are gone, or nothing is to go of them any more.
-        self.clean.lock().retain(|known| seen.contains(known));
+        *self.clean.lock() = seen;
     }
 
-    /// The requests of which nothing is left in any object.
-    fn processed(&self, tenant: &TenantId, due: &DueDeletes, left: &[Day]) -> Vec<u64> {
+    async fn clean_tenant(&self, tenant: &TenantId, now: Timestamp, seen: &mut HashSet<(String, u64)>) {
+        let periods = Arc::new(Periods::new(&self.limits.limits(tenant), now).unwrap_or_else(|why| {
+            error!(%tenant, why, "a rule of retention_stream cannot be parsed, nothing of the tenant is removed for its age");
+            Periods::default()
+        }));
         let in_force = self.deletes.known();
-        let open: HashSet<u64> =
-            in_force.requests(tenant).filter(|request| request.processed.is_none()).map(|request| request.number).collect();
-        let is_through =
-            |deletion: &&Arc<Deletion>| open.contains(&deletion.number) && !left.iter().any(|day| deletion.reaches(day.range()));
-        due.0.deletions.iter().filter(is_through).map(|deletion| deletion.number).collect()
+        let (due, mut left) = (self.due_deletes(&in_force, tenant), Vec::<Day>::new());
+        // A request outlives every file that `skald fsck` could make live again.
+        let over = now.minus(LATE).minus(self.config.compactor.retention_delete_delay);
+        // These become processed, or end, if their days turn out clean.
+        let mut ending: Vec<_> = in_force.requests(tenant).zip(due).collect();
+        ending.retain(|(request, _)| request.processed.is_none_or(|at| at <= over) && in_force.holds(tenant, request.range()).is_empty());
+        for (day, _) in self.catalog.days(tenant) {
+            let id = TableId { tenant: tenant.clone(), day };
+            let removals = Removals::new(&id, &in_force, due, periods.clone());
+            if removals.is_nothing() {
+                continue;
+            }
+            if ending.iter().any(|(_, deletion)| deletion.reaches(day.range())) {
+                self.catalog.invalidate(&id);
+            }
+            let is_clean = self.clean_table(&id, &removals, seen).await.unwrap_or_else(|error| {
+                self.metrics.clean_failures.inc();
+                warn!(table = %id, error = chain(&error), "cannot take entries out of data objects, trying again later");
+                false
+            });
+            left.extend((!is_clean).then_some(day));
+        }
+        let mut progress = Progress::default();
+        for (request, _) in ending.iter().filter(|(_, deletion)| !left.iter().any(|day| deletion.reaches(day.range()))) {
+            let next = if request.processed.is_none() { &mut progress.processed } else { &mut progress.over };
+            next.push(request.number);
+        }
+        self.note(tenant, &progress).await;
     }
 
-    /// Whether nothing is left that is to go. What is not in the store yet comes later.
-    async fn clean_table(
-        &self,
-        id: &TableId,
-        due: &DueDeletes,
-        dirt: &Dirt,
-        seen: &mut HashSet<(String, String)>,
-        report: &mut Report,
-    ) -> Result<bool, Failure> {
+    /// Whether nothing is left that is to go.
+    async fn clean_table(&self, id: &TableId, removals: &Removals, seen: &mut HashSet<(String, u64)>) -> Result<bool, Failure> {
+        let mark = removals.mark();
         loop {
             let Some(table) = self.catalog.table(id).await else { return Ok(true) };
             if table.problem.is_some() {
                 return Ok(false);
             }
-            let (mut merges, mut is_clean, mut rows) = (Vec::new(), true, (BTreeMap::new(), 0));
+            let (mut merges, mut expired, mut written, mut is_clean) = (Vec::new(), Vec::new(), 0, true);
             for object in &table.objects {
-                let known = (object.path.clone(), dirt.mark.clone());
-                if merges.len() == MERGES_MAX {
-                    break;
-                }
-                if !self.catalog.is_stored(object) || self.left_alone.lock().contains(&object.path) {
-                    is_clean = false;
-                } else if self.clean.lock().contains(&known) || !self.is_dirty(object, dirt).await? {
-                    self.clean.lock().insert(known.clone());
-                    seen.insert(known);
-                } else if let Some((rest, cleaner)) =
-                    self.join(std::slice::from_ref(object), due.cleaner(id.day, dirt.is_expired.clone())).await?
-                {
-                    if cleaner.has_removed() {
-                        merges.push(self.put(id, vec![object.clone()], rest).await?);
-                        cleaner.removed.iter().for_each(|(number, entries)| *rows.0.entry(*number).or_default() += entries);
-                        rows.1 += cleaner.expired;
-                    } else {
-                        self.clean.lock().insert(known.clone());
-                        seen.insert(known);
+                let known = (object.path.clone(), mark);
+                let is_known = seen.contains(&known) || self.clean.lock().contains(&known);
+                match if is_known { Outcome::Clean } else { self.clean_object(object, removals).await? } {
+                    Outcome::Clean => drop(seen.insert(known)),
+                    Outcome::Skipped => is_clean = false,
+                    Outcome::Replaced(merge, entries) => {
+                        written += usize::from(merge.merged.is_some());
+                        seen.extend(merge.merged.iter().map(|rest| (rest.path.clone(), mark)));
+                        expired.extend(entries);
+                        merges.push(merge);
                     }
-                } else {
-                    is_clean = false;
+                }
+                if written == MERGES_MAX {
+                    break;
                 }
             }
             if merges.is_empty() {
                 return Ok(is_clean);
             }
-            let manifest = self.publish(&table, &merges).await?;
-            let (removed, expired) = rows;
-            info!(table = %id, manifest, objects = merges.len(), deleted = removed.values().sum::<u64>(), expired, "took entries out of data objects");
-            removed.into_iter().for_each(|(number, entries): (u64, u64)| *report.removed.entry(number).or_default() += entries);
-            report.expired += expired;
+            let manifest = self.publish(&table, &merges, removals).await?;
+            expired.iter().for_each(|(reason, entries)| self.metrics.removed_entries(reason, *entries));
+            let deleted: u64 = merges.iter().flat_map(|merge| merge.step.deleted.values()).sum();
+            let expired: u64 = expired.iter().map(|(_, entries)| entries).sum();
+            info!(table = %id, manifest, objects = merges.len(), deleted, expired, "took entries out of data objects");
         }
     }
 
-    /// Whether an object has streams and times of which something may have to go.
-    async fn is_dirty(&self, object: &Arc<DataObject>, dirt: &Dirt) -> Result<bool, Failure> {
-        let pool = self.seams.cpu.as_ref();
-        let read = async {
-            let open = self.catalog.open_object(object, pool).await?;
-            let streams = self.catalog.open_streams(&open, pool).await?;
-            Ok::<_, skald_store::ReadError>((open, streams))
-        };
-        let (open, streams) = match read.await {
-            Ok(read) => read,
-            // It is found out when the object is read whole.
-            Err(error) if error.kind() == skald_model::ErrorKind::Corrupt => return Ok(true),
+    async fn clean_object(&self, object: &Arc<DataObject>, removals: &Removals) -> Result<Outcome, Failure> {
+        if !self.catalog.is_stored(object) || self.left_alone.lock().contains(&object.path) {
+            return Ok(Outcome::Skipped);
+        }
+        let (sources, is_undoable) = (vec![object.clone()], !self.undo_window().is_zero());
+        let rule = match removals.effect_on(&self.catalog, object, self.seams.cpu.as_ref()).await {
+            Ok(Effect::Nothing) => return Ok(Outcome::Clean),
+            Ok(Effect::AllExpired(rule)) => {
+                let step = Step::new(Reason::Retention, vec![ObjectRecord::named(&object.path)], Vec::new());
+                let expired = object.rows().map(|rows| (rule.reason(), rows.count));
+                return Ok(Outcome::Replaced(Merge { sources, merged: None, step, is_undoable }, expired));
+            }
+            Ok(Effect::SomeExpired(rule)) => Some(rule),
+            Ok(Effect::MaybeDeleted) => None,
+            // Reading it whole reports the damage, and sets it aside.
+            Err(error) if is_lasting(&error) => None,
             Err(error) => return Err(Failure::Merge(error.into())),
         };
-        let dirt = dirt.clone();
-        let look = move || {
-            let new: Vec<_> = dirt.deletions.iter().filter(|deletion| deletion.number > open.footer.deletes).collect();
-            (0..open.footer.stream_count).any(|stream| {
-                let labels = streams.labels(stream);
-                let mut runs = open.footer.runs_of(stream).map(|(_, run)| run);
-                dirt.is_expired.as_ref().is_some_and(|is_expired| is_expired(&labels))
-                    || runs.any(|run| new.iter().any(|deletion| deletion.touches(&labels, run.min_time, run.max_time)))
-            })
-        };
-        run_on_pool(pool, look).await.map_err(|_| Failure::Merge(skald_store::MergeError::Stopped))
-    }
-}
-
-impl Dirt {
-    fn of(due: &DueDeletes, periods: &Arc<StreamPeriods>, day: Day, now: Timestamp) -> Self {
-        let deletions = due.of_day(day);
-        let expired: Vec<Duration> = periods.expired(day, now);
-        let mark = format!("{:?} {expired:?}", deletions.last().map(|deletion| deletion.number));
-        let is_expired = (!expired.is_empty()).then(|| -> IsExpired {
-            let periods = periods.clone();
-            Arc::new(move |labels| expired.contains(&periods.of(labels)))
-        });
-        Dirt { deletions, is_expired, mark }
-    }
-
-    fn is_nothing(&self) -> bool {
-        self.deletions.is_empty() && self.is_expired.is_none()
+        let Some(rest) = self.join(&sources, removals.cleaner()).await? else { return Ok(Outcome::Skipped) };
+        Ok(match rest.sieve.expired {
+            0 if rest.sieve.deleted.is_empty() => Outcome::Clean,
+            0 => Outcome::Replaced(self.put(sources, rest, Reason::Delete).await?, None),
+            expired => {
+                let merge = Merge { is_undoable, ..self.put(sources, rest, Reason::Retention).await? };
+                Outcome::Replaced(merge, rule.map(|rule| (rule.reason(), expired)))
+            }
+        })
     }
 }

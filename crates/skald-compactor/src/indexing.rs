@@ -3,7 +3,9 @@
 use crate::{BuildError, Compactor, build_index};
 use skald_model::{Day, Timestamp};
 use skald_runtime::chain;
+use skald_store::hash_chain::Reason;
 use skald_store::{TableError, TableId, Uncovered};
+use std::collections::HashSet;
 use std::time::Duration;
 use tracing::{info, warn};
 
@@ -54,11 +56,11 @@ impl Compactor {
         Ok(())
     }
 
-    /// Removes files of tables that nobody needs any more: manifests and what only they named, a day after they had a successor, and days that retention
+    /// Removes files of tables that nobody needs any more: manifests and what only they named, a day after they had a successor, and what retention
     /// removed, `retention_delete_delay` later. These go at once when pushes would soon be refused for want of room on their disk.
     pub async fn tidy(&self) {
         let now = self.seams.clock.monotonic();
-        let delay = if self.is_short_of_space() { Duration::ZERO } else { self.config.compactor.retention_delete_delay };
+        let delay = self.undo_window();
         let untidy = {
             let mut tidied = self.tidied.lock();
             tidied.retain(|_, at| now.saturating_sub(*at) < TIDY_EVERY.min(delay));
@@ -84,6 +86,22 @@ impl Compactor {
         }
     }
 
+    /// How long the files of what retention removed stay.
+    pub(crate) fn undo_window(&self) -> Duration {
+        if self.is_short_of_space() { Duration::ZERO } else { self.config.compactor.retention_delete_delay }
+    }
+
+    /// The objects that retention removed and that are to stay restorable: during the undo window, and as long as a hold reaches their day. `None` if that is
+    /// not known, or the chain lacks what the manifest carries: the manifest must stay then.
+    async fn spared(&self, table: &TableId, now: Timestamp, delay: Duration) -> Option<HashSet<String>> {
+        let history = self.record(table).await?;
+        let expired: Vec<_> = history.removed_by(Reason::Retention).collect();
+        let is_held = !expired.is_empty() && !self.deletes.read().await.ok()?.holds(&table.tenant, table.day.range()).is_empty();
+        // A removal that a wrong clock dated far ahead must not keep files until then.
+        let is_recent = |since: Timestamp| now.minus(delay) < since && since < now.plus(delay);
+        Some(expired.into_iter().filter(|(_, since)| is_held || is_recent(*since)).map(|(name, _)| name.clone()).collect())
+    }
+
     /// Whether the disk of the data objects has less than twice the free space at which pushes are refused. A remote store has room.
     pub(crate) fn is_short_of_space(&self) -> bool {
         let space = self.seams.disk.space(&self.config.objects_dir());
@@ -91,7 +109,11 @@ impl Compactor {
     }
 
     async fn tidy_table(&self, table: &TableId, store_now: Timestamp, delay: Duration) {
-        match self.catalog.tidy(table, store_now, delay, &self.publisher).await {
+        let Some(spared) = self.spared(table, store_now, delay).await else {
+            self.metrics.tidy_failures.inc();
+            return;
+        };
+        match self.catalog.tidy(table, store_now, delay, &spared, &self.publisher).await {
             Ok(removed) => drop(self.metrics.tidied_files.inc_by(removed as u64)),
             Err(error) => {
                 self.metrics.tidy_failures.inc();

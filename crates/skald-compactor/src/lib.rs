@@ -1,12 +1,11 @@
 //! The compactor: merges small data objects, indexes tables, and removes what retention no longer keeps.
 //!
-//! Data goes by whole UTC days of one tenant: a day goes once its last instant is older than `retention_period`. Where `retention_size` is set, the oldest
-//! days go while the objects are larger than that. How full a disk is removes no day, since others may fill it: pushes are refused at the floor instead. The
-//! day that is being written never goes for its size.
+//! Retention removes whole UTC days of a tenant where it can, else whole objects, and else rewrites objects; deletes rewrite them too. Legal holds stop both.
+//! How full a disk is removes nothing, since others may fill it: pushes are refused at the floor instead.
 //!
-//! Streams that are kept for a shorter time than others of their day, and lines that a tenant deleted, are taken out of the objects that hold them.
+//! What retention removed is gone for queries at once. Its files stay for `retention_delete_delay`, so that it can be brought back.
 //!
-//! A day that was removed is gone for queries at once. Its files stay for `retention_delete_delay`, so that it can be brought back.
+//! Every stored object is hashed into its tenant's hash chain, and so is every step that replaces or removes one.
 //!
 //! Flushes and uploads leave many small objects. They are merged into large ones in which the entries of a stream lie together, each entry once.
 //!
@@ -20,12 +19,15 @@ mod indexing;
 mod merging;
 mod metrics;
 mod rebuild;
+mod recovery;
+mod removals;
 mod retention;
-mod stream_retention;
+mod sealing;
 
 pub use build::{BuildError, Built, build_index};
 pub use metrics::Metrics;
 pub use rebuild::{Inspector, RebuildError, Rebuilt};
+pub use retention::{Action, Planner, PreviewError, Rule, Verdict};
 
 use clock::RetentionClock;
 use parking_lot::Mutex;
@@ -52,7 +54,9 @@ pub struct Compactor {
     clock: Arc<RetentionClock>,
     deletes: Deletes,
     /// Names of objects of which nothing has to go, and what that was looked for.
-    clean: Arc<Mutex<HashSet<(String, String)>>>,
+    clean: Arc<Mutex<HashSet<(String, u64)>>>,
+    /// The revision at which all of a table was in its hash chain.
+    sealed: Arc<Mutex<HashMap<TableId, u64>>>,
     /// Names of objects that could not be merged.
     left_alone: Arc<Mutex<HashSet<String>>>,
     /// Whether several ingesters flush copies of the same entries.
@@ -96,6 +100,7 @@ impl Compactor {
             clock,
             deletes,
             clean: Arc::default(),
+            sealed: Arc::default(),
             left_alone: Arc::default(),
             has_copies: false,
             behind_since: Arc::default(),
@@ -129,9 +134,10 @@ impl Compactor {
         clock.sleep(interval.saturating_sub(clock.monotonic().saturating_sub(started))).await;
     }
 
-    /// Removes what retention no longer keeps, and files that nobody needs.
+    /// Removes what retention no longer keeps, and files that nobody needs, and seals what stays.
     pub async fn clean_up(&self) {
         self.apply_retention().await;
         self.tidy().await;
+        self.seal_objects(self.config.compactor.compaction_interval).await;
     }
 }

@@ -10,6 +10,9 @@ use prometheus_client::registry::Registry;
 pub struct Metrics {
     removed_bytes: Family<Reason, Counter>,
     pub(crate) retention_failures: Counter,
+    pub(crate) held_days: Gauge,
+    pub(crate) sealed_objects: Counter,
+    pub(crate) chain_failures: Counter,
     pub(crate) indexes: Counter,
     pub(crate) index_bytes: Counter,
     pub(crate) index_streams: Counter,
@@ -41,6 +44,9 @@ impl Metrics {
         let metrics = Metrics {
             removed_bytes: Family::default(),
             retention_failures: Counter::default(),
+            held_days: Gauge::default(),
+            sealed_objects: Counter::default(),
+            chain_failures: Counter::default(),
             indexes: Counter::default(),
             index_bytes: Counter::default(),
             index_streams: Counter::default(),
@@ -62,6 +68,13 @@ impl Metrics {
         let registry = registry.sub_registry_with_prefix("compactor");
         registry.register("removed_bytes", "Bytes of data objects removed, by reason", metrics.removed_bytes.clone());
         registry.register("retention_failures", "Removals that failed and are tried again", metrics.retention_failures.clone());
+        registry.register("held_days", "Days of which legal holds keep what retention would remove", metrics.held_days.clone());
+        registry.register("sealed_objects", "Flushed data objects that were hashed into a chain", metrics.sealed_objects.clone());
+        registry.register(
+            "chain_failures",
+            "Hash chains that could not be extended, and objects found altered",
+            metrics.chain_failures.clone(),
+        );
         registry.register("indexes", "Indexes of tables that were built and published", metrics.indexes.clone());
         registry.register("index_bytes", "Bytes of index files published", metrics.index_bytes.clone());
         registry.register("index_streams", "Streams in index files published", metrics.index_streams.clone());

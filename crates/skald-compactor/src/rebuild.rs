@@ -1,13 +1,15 @@
 //! Indexes and manifests from the data objects alone, and whether they agree.
 
 use crate::build::{build_anew, is_lasting, open};
+use crate::recovery::{self, Exceptions};
 use crate::{BuildError, Built};
 use bytes::Bytes;
 use skald_index::{Index, IndexedStream, Reference};
-use skald_model::seam::CpuPool;
+use skald_model::seam::{Clock, CpuPool};
 use skald_model::{ErrorKind, Labels};
 use skald_runtime::chain;
-use skald_store::manifest::{Content, LoadError, NamedFile, PublishError, Writer, list_table, load_table, publish};
+use skald_store::hash_chain::{self, Chain, ChainError, Change, History};
+use skald_store::manifest::{Content, Listing, LoadError, NamedFile, PublishError, Writer, list_table, load_table, publish};
 use skald_store::{Catalog, DataObject, IndexName, ObjectStore, Origin, Publisher, ReadError, StoreError, TableId};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -49,6 +51,9 @@ pub enum RebuildError {
     /// The manifest was not published.
     #[error("publish the manifest")]
     Publish(#[from] PublishError),
+    /// The store did not give the hash chain, or did not take it.
+    #[error("extend the hash chain")]
+    Chain(#[from] ChainError),
 }
 
 impl RebuildError {
@@ -58,6 +63,7 @@ impl RebuildError {
             Self::Load(source) => source.kind(),
             Self::Read(source) => source.kind(),
             Self::Build(source) => source.kind(),
+            Self::Chain(source) => source.kind(),
             Self::Put(source) => source.kind(),
             Self::Publish(source) => source.kind(),
         }
@@ -74,10 +80,16 @@ pub struct Inspector {
     pub publisher: Publisher,
     /// Where footers and indexes are taken apart.
     pub pool: Arc<dyn CpuPool>,
+    /// Dates what the hash chain records.
+    pub clock: Arc<dyn Clock>,
 }
 
 /// A table's objects as their footers say.
+#[derive(Default)]
 struct Found {
+    listing: Listing,
+    /// For the next manifest.
+    changes: Vec<Change>,
     live: Vec<Arc<DataObject>>,
     rows: u64,
     replaced: Vec<Arc<DataObject>>,
@@ -91,15 +103,17 @@ impl Inspector {
     }
 
     /// Builds index and manifest of a table anew, from its data objects alone. An object is live unless another that can be read says that it took its
-    /// rows over. One that is damaged stays live, and is left out of the index.
+    /// rows over, or the hash chain that it was deleted. One that is damaged stays live, and is left out of the index.
     ///
     /// # Errors
     /// When the store fails. What was published until then stands, and doing it again is safe.
     pub async fn rebuild(&self, table: &TableId) -> Result<Rebuilt, RebuildError> {
-        let store = self.store.as_ref();
-        let listing = list_table(store, table).await?;
-        let objects = listing.incoming.iter().chain(&listing.merged);
-        let found = self.look_into(table, objects.map(|(name, meta)| DataObject::detached(name.clone(), meta.size)).collect()).await?;
+        let found = self.look_into(table, false).await?;
+        self.publish(table, found).await
+    }
+
+    async fn publish(&self, table: &TableId, found: Found) -> Result<Rebuilt, RebuildError> {
+        let (store, listing) = (self.store.as_ref(), found.listing);
         let newest = listing.manifests.last_key_value().map_or(0, |(number, _)| *number);
         let path = |object: &Arc<DataObject>| object.path.clone();
         let mut rebuilt = Rebuilt {
@@ -116,6 +130,7 @@ impl Inspector {
         let mut content = Content {
             objects: named.collect(),
             absorbed: found.replaced.iter().filter(is_incoming).map(path).collect(),
+            changes: found.changes,
             ..Content::default()
         };
         if !found.live.is_empty() {
@@ -125,9 +140,11 @@ impl Inspector {
             rebuilt.streams = streams;
             store.put_if_absent(&name, bytes).await.map_err(RebuildError::Put)?;
         }
-        if newest > 0 || !content.objects.is_empty() {
+        if newest > 0 || !content.objects.is_empty() || !content.absorbed.is_empty() {
             let writer = Writer::draw(self.publisher.disk, self.publisher.random.as_ref());
             rebuilt.manifest = Some(publish(store, table, newest, content, writer).await?.number);
+            // Brings what it carries into the chain.
+            self.history(table).await?;
         }
         Ok(rebuilt)
     }
@@ -139,19 +156,35 @@ impl Inspector {
     pub async fn undelete(&self, table: &TableId) -> Result<Option<Rebuilt>, RebuildError> {
         let files = load_table(self.store.as_ref(), table).await?;
         let live: HashSet<String> = files.live().into_iter().map(|(name, _)| name.to_string()).collect();
-        let objects = files.listing.incoming.iter().chain(&files.listing.merged);
-        let objects: Vec<_> = objects.map(|(name, meta)| DataObject::detached(name.clone(), meta.size)).collect();
-        if objects.iter().all(|object| live.contains(&object.path)) {
+        if files.listing.incoming.iter().chain(&files.listing.merged).all(|(_, meta)| live.contains(&meta.name)) {
             return Ok(None);
         }
         // What was merged is not live either, but what it became is.
-        let found = self.look_into(table, objects).await?;
+        let found = self.look_into(table, true).await?;
         let is_removed = found.live.iter().any(|object| !live.contains(&object.path));
-        if is_removed { self.rebuild(table).await.map(Some) } else { Ok(None) }
+        if is_removed { self.publish(table, found).await.map(Some) } else { Ok(None) }
     }
 
-    async fn look_into(&self, table: &TableId, objects: Vec<Arc<DataObject>>) -> Result<Found, RebuildError> {
-        let mut found = Found { live: Vec::new(), rows: 0, replaced: Vec::new(), damaged: Vec::new() };
+    /// What chain and manifest say as far as they can be read, and the changes that the next manifest has to carry.
+    async fn history(&self, table: &TableId) -> Result<(History, Vec<Change>), RebuildError> {
+        let manifest = match load_table(self.store.as_ref(), table).await {
+            Err(LoadError::Damaged { .. }) => None,
+            files => files?.manifest,
+        };
+        let carried = manifest.map(|manifest| manifest.content.changes).unwrap_or_default();
+        match hash_chain::append(self.store.as_ref(), table, &carried).await {
+            Err(ChainError::Damaged(..)) => Ok((History::of(&Chain::new(table), &carried), carried)),
+            chain => Ok((History::of(&chain?, &[]), Vec::new())),
+        }
+    }
+
+    /// With `undo`, objects that retention rewrote are live again.
+    async fn look_into(&self, table: &TableId, undo: bool) -> Result<Found, RebuildError> {
+        let (history, changes) = self.history(table).await?;
+        let listing = list_table(self.store.as_ref(), table).await?;
+        let objects = listing.incoming.iter().chain(&listing.merged);
+        let objects: Vec<_> = objects.map(|(name, meta)| DataObject::detached(name.clone(), meta.size)).collect();
+        let mut found = Found { listing, changes, ..Found::default() };
         let (mut readable, mut replaced) = (Vec::new(), HashSet::new());
         for object in objects {
             match self.catalog.streams_of(&object, self.pool.as_ref()).await {
@@ -168,6 +201,9 @@ impl Inspector {
                 Err(error) => return Err(RebuildError::Read(error)),
             }
         }
+        let exceptions = Exceptions::new(&history, &readable.iter().map(|(object, _)| object.path.as_str()).collect(), undo);
+        replaced.retain(|name| !exceptions.restored.contains(name));
+        replaced.extend(exceptions.dead.iter().cloned());
         for (object, rows) in readable {
             if replaced.contains(&object.path) {
                 found.replaced.push(object);
@@ -179,6 +215,9 @@ impl Inspector {
         let (gone, damaged) = found.damaged.into_iter().partition(|(object, _)| replaced.contains(&object.path));
         found.damaged = damaged;
         found.replaced.extend(gone.into_iter().map(|(object, _): (_, String)| object));
+        let live = found.live.iter().chain(found.damaged.iter().map(|(object, _)| object)).map(|object| &object.path).collect();
+        let step = recovery::step(&history, &live, &replaced, &exceptions.dead);
+        found.changes.extend(step.map(|step| Change::new(vec![step], self.clock.now(), self.publisher.random.as_ref())));
         Ok(found)
     }
 
@@ -216,13 +255,7 @@ impl Inspector {
     }
 
     /// Whether an index says of each of its objects what the footer does.
-    async fn compare(
-        &self,
-        table: &TableId,
-        name: &str,
-        bytes: Bytes,
-        listing: &skald_store::manifest::Listing,
-    ) -> Result<Vec<String>, RebuildError> {
+    async fn compare(&self, table: &TableId, name: &str, bytes: Bytes, listing: &Listing) -> Result<Vec<String>, RebuildError> {
         let wrong = |what: String| vec![format!("{name}: {what}")];
         let stored = match open(table, &bytes) {
             Ok(index) => index,

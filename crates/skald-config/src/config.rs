@@ -289,7 +289,7 @@ settings! {
         pub index_min_objects: usize,
         /// Size of all data objects above which the oldest days are removed, whatever the tenants' `retention_period`. Unset removes nothing for its size.
         pub retention_size: Option<ByteSize>,
-        /// Time for which the files of removed days are kept, so that `skald fsck --undelete` can bring them back. Longer needs more room; on a disk that is nearly full
+        /// Time for which the files of what retention removed are kept, so that `skald fsck --undelete` can bring them back. Longer needs more room; on a disk that is nearly full
         /// they go at once.
         pub retention_delete_delay: Duration,
         /// Time for which a delete request can be cancelled. Queries leave its lines out at once; they are taken out of the store after this.

@@ -105,11 +105,13 @@ settings! {
         pub volume_max_series: usize,
         /// Most live tails at once.
         pub max_concurrent_tail_requests: usize,
-        /// Age from which entries are removed; 0 keeps them for ever. Whole days.
+        /// Age from which entries are removed; 0 keeps them for ever. Whole hours.
         pub retention_period: Duration,
-        /// Other periods for some streams, as a list of rules with `selector`, `priority` and `period` (whole days). Of several rules for a stream the one with the highest priority
+        /// Other periods for some streams, as a list of rules with `selector`, `priority` and `period` (whole hours). Of several rules for a stream the one with the highest priority
         /// counts, then the one with the shortest period.
         pub retention_stream: Vec<StreamRetention>,
+        /// Size of the tenant's data objects above which its oldest days are removed; 0 is no limit. Today is never removed, and days under a legal hold do not count.
+        pub retention_size: ByteSize,
         /// Most rules of a group that a client sets; 0 is no limit.
         pub ruler_max_rules_per_rule_group: usize,
         /// Most rulers that share the tenant's groups; 0 is all.
@@ -223,6 +225,7 @@ impl Default for Limits {
             max_concurrent_tail_requests: 10,
             retention_period: Duration::ZERO,
             retention_stream: Vec::new(),
+            retention_size: ByteSize(0),
             ruler_max_rules_per_rule_group: 0,
             ruler_tenant_shard_size: 0,
             ruler_alertmanager_config: None,
@@ -242,8 +245,6 @@ impl Default for ShardStreams {
         ShardStreams { enabled: true }
     }
 }
-
-const DAY: Duration = Duration::from_secs(86_400);
 
 /// The smaller of two bounds, of which zero is none.
 fn tighter<T: Ord + Default + Copy>(one: T, other: T) -> T {
@@ -302,8 +303,8 @@ impl Limits {
         let mode = self.deletion_mode.as_str();
         let known = ["disabled", "filter-only", "filter-and-delete"].contains(&mode);
         must(known, "deletion_mode", format!("'{mode}' is not one of disabled, filter-only, filter-and-delete"));
-        let whole_days = self.retention_period.as_nanos().is_multiple_of(DAY.as_nanos());
-        must(whole_days, "retention_period", format!("{} is not a whole number of days", crate::format_duration(self.retention_period)));
+        let whole_hours = crate::stream_retention::is_whole_hours(self.retention_period);
+        must(whole_hours, "retention_period", format!("{} is not a whole number of hours", crate::format_duration(self.retention_period)));
         let (mut blocked, key) = (Vec::new(), format!("{prefix}.blocked_queries"));
         self.blocked_queries.iter().for_each(|rule| rule.problems(&key, &mut blocked));
         let (mut of_streams, key) = (Vec::new(), format!("{prefix}.retention_stream"));

@@ -2,8 +2,6 @@ use crate::{Problem, format_duration};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-const DAY: Duration = Duration::from_secs(86_400);
-
 /// How long some streams of a tenant are kept.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -12,7 +10,7 @@ pub struct StreamRetention {
     pub selector: String,
     /// Of several rules for a stream the one with the highest counts, and of those the one with the shortest period.
     pub priority: i64,
-    /// Age from which entries are removed. Whole days, at least one.
+    /// Age from which entries are removed. Whole hours, at least one.
     #[serde(with = "crate::setting")]
     pub period: Duration,
 }
@@ -23,9 +21,15 @@ impl StreamRetention {
         if self.selector.trim().is_empty() {
             found.push(Problem::new(key, "has no selector".to_owned()));
         }
-        if self.period < DAY || !self.period.as_nanos().is_multiple_of(DAY.as_nanos()) {
-            found
-                .push(Problem::new(key, format!("its period, {}, is not a whole number of days, 1 or more", format_duration(self.period))));
+        if self.period.is_zero() || !is_whole_hours(self.period) {
+            found.push(Problem::new(
+                key,
+                format!("its period, {}, is not a whole number of hours, 1 or more", format_duration(self.period)),
+            ));
         }
     }
+}
+
+pub(crate) fn is_whole_hours(period: Duration) -> bool {
+    period.as_nanos().is_multiple_of(Duration::from_secs(3600).as_nanos())
 }

@@ -1,6 +1,6 @@
 //! All requests of a store, and how the next book takes the place of the last.
 
-use crate::Request;
+use crate::{Hold, Request};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skald_model::ErrorKind;
@@ -10,7 +10,7 @@ use skald_store::{Numbered, NumberedError, ObjectStore};
 /// Where the books stand in a store.
 pub const FOLDER: &str = "~deletes/";
 
-/// The requests of all tenants at one moment.
+/// The requests and holds of all tenants at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Book {
     /// From 1, one more than that of the book before; 0 stands for no book.
@@ -22,6 +22,12 @@ pub struct Book {
     pub last_request: u64,
     /// By number.
     pub requests: Vec<Request>,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
+    /// Fields of later versions, which the next book takes over.
+    #[serde(flatten)]
+    later: serde_json::Map<String, serde_json::Value>,
 }
 
 /// Why the book was not read, or not replaced.

@@ -1,80 +1,68 @@
 use crate::Deletion;
 use skald_block::Sieve;
 use skald_logql::exec::{Batch, Scratch};
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{Labels, Rows, TimeRange, Timestamp};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Takes out of an object that is written anew what tenants deleted, and streams that are not to be kept any longer.
+/// The time before which the entries of a stream have expired.
+pub type Cutoff = Box<dyn Fn(&Labels) -> Timestamp + Send + Sync>;
+
+/// Takes deleted and expired entries out of an object that is rewritten, except those under a legal hold.
 pub struct Cleaner {
-    deletes: Option<u64>,
     deletions: Vec<Arc<Deletion>>,
-    is_expired: Arc<dyn Fn(&Labels) -> bool + Send + Sync>,
-    /// The stream that was seen last, and what is to be done with it.
-    stream: Option<(Labels, Fate)>,
+    cutoff: Cutoff,
+    held: Vec<TimeRange>,
+    /// The stream that was seen last.
+    stream: Option<Stream>,
     scratch: Scratch,
-    /// Entries that went, by the number of the request.
-    pub removed: BTreeMap<u64, u64>,
-    /// Entries of streams that went for their age.
+    /// Entries that went, by the id of the request.
+    pub deleted: BTreeMap<String, u64>,
+    /// Other entries that went for their age.
     pub expired: u64,
 }
 
-enum Fate {
-    Expired,
+struct Stream {
+    labels: Labels,
+    cutoff: Timestamp,
     /// What may take some of its rows.
-    Searched(Vec<Arc<Deletion>>),
+    deletions: Vec<Arc<Deletion>>,
 }
 
 impl Cleaner {
-    /// Applies `deletions`: all that a tenant has up to the number `deletes`. Streams for which `is_expired` says so go whole.
-    pub fn new(deletes: Option<u64>, deletions: Vec<Arc<Deletion>>, is_expired: Arc<dyn Fn(&Labels) -> bool + Send + Sync>) -> Self {
-        Cleaner { deletes, deletions, is_expired, stream: None, scratch: Scratch::default(), removed: BTreeMap::new(), expired: 0 }
-    }
-
-    /// Whether any entry went.
-    pub fn has_removed(&self) -> bool {
-        self.expired > 0 || !self.removed.is_empty()
-    }
-
-    fn look_at(&mut self, labels: &Labels) {
-        if self.stream.as_ref().is_none_or(|(last, _)| last != labels) {
-            let touches = |deletion: &&Arc<Deletion>| deletion.touches(labels, Timestamp::MIN, Timestamp::MAX);
-            let fate = match (self.is_expired)(labels) {
-                true => Fate::Expired,
-                false => Fate::Searched(self.deletions.iter().filter(touches).cloned().collect()),
-            };
-            self.stream = Some((labels.clone(), fate));
-        }
+    /// `deletions` are in the order of their numbers, and none before the last is missing that reaches the object's day.
+    pub fn new(deletions: Vec<Arc<Deletion>>, cutoff: Cutoff, held: Vec<TimeRange>) -> Self {
+        Cleaner { deletions, cutoff, held, stream: None, scratch: Scratch::default(), deleted: BTreeMap::new(), expired: 0 }
     }
 }
 
 impl Sieve for Cleaner {
+    /// Stops before the first request that a hold cuts short: readers must go on applying that one.
     fn deletes(&self) -> Option<u64> {
-        self.deletes
+        let whole = self.deletions.iter().take_while(|deletion| !self.held.iter().any(|held| deletion.reaches(*held)));
+        whole.last().map(|deletion| deletion.number)
     }
 
     fn kept(&mut self, labels: &Labels, rows: &Rows, span: Range<usize>) -> Vec<Range<usize>> {
-        self.look_at(labels);
-        let Some((_, fate)) = &self.stream else { return vec![span] };
-        let deletions = match fate {
-            Fate::Expired => {
-                self.expired += span.len() as u64;
-                return Vec::new();
-            }
-            Fate::Searched(deletions) if deletions.is_empty() => return vec![span],
-            Fate::Searched(deletions) => deletions,
-        };
+        self.stream.take_if(|last| last.labels != *labels);
+        let stream = self.stream.get_or_insert_with(|| {
+            let touching = self.deletions.iter().filter(|deletion| deletion.touches(labels, Timestamp::MIN, Timestamp::MAX));
+            Stream { labels: labels.clone(), cutoff: (self.cutoff)(labels), deletions: touching.cloned().collect() }
+        });
+        if stream.deletions.is_empty() && stream.cutoff == Timestamp::MIN {
+            return vec![span];
+        }
         let (batch, mut gone) = (Batch::new(labels, rows).slice(span.clone()), vec![false; span.len()]);
-        for deletion in deletions {
-            let mut removed = 0;
-            for row in deletion.rows(&batch, &mut self.scratch) {
-                removed += u64::from(!std::mem::replace(&mut gone[row as usize], true));
-            }
-            if removed > 0 {
-                *self.removed.entry(deletion.number).or_default() += removed;
+        let time = |row: usize| Timestamp(batch.timestamps[row]);
+        let mut take = |row: usize| !self.held.iter().any(|held| held.contains(time(row))) && !std::mem::replace(&mut gone[row], true);
+        for deletion in &stream.deletions {
+            let deleted = deletion.rows(&batch, &mut self.scratch).into_iter().filter(|row| take(*row as usize)).count();
+            if deleted > 0 {
+                *self.deleted.entry(deletion.id.clone()).or_default() += deleted as u64;
             }
         }
+        self.expired += (0..span.len()).filter(|row| time(*row) < stream.cutoff && take(*row)).count() as u64;
         let mut start = span.start;
         let stretches = gone.chunk_by(|one, two| one == two).map(|stretch| {
             let rows = start..start + stretch.len();

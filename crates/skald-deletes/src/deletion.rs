@@ -11,6 +11,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct Deletion {
     pub number: u64,
+    pub id: String,
     range: TimeRange,
     selector: Selector,
     pipeline: Pipeline,
@@ -25,9 +26,8 @@ impl Deletion {
     /// # Errors
     /// When the query cannot be understood.
     pub fn new(request: &Request) -> Result<Self, NoLogQuery> {
-        let range = TimeRange::new(request.start, Timestamp(request.end.0.saturating_add(1)));
         let (selector, pipeline) = compile(&request.query)?;
-        Ok(Deletion { number: request.number, range, selector, pipeline })
+        Ok(Deletion { number: request.number, id: request.id.clone(), range: request.range(), selector, pipeline })
     }
 
     /// Whether it can take rows of a stream that lie between these times, both inside.
@@ -48,6 +48,11 @@ impl Deletion {
     /// Whether it takes all rows between these times of every stream that it touches.
     pub fn takes_all(&self, min: Timestamp, max: Timestamp) -> bool {
         self.range.covers(min, max) && self.pipeline.passes_everything()
+    }
+
+    /// The time of which it takes every row of the streams that it touches; none where it filters lines.
+    pub fn whole_range(&self) -> Option<TimeRange> {
+        self.pipeline.passes_everything().then_some(self.range)
     }
 
     /// What has to be read of rows to decide about them.

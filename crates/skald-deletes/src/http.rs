@@ -1,4 +1,6 @@
-//! Loki's calls for deletes.
+//! Loki's calls for deletes, and ours for receipts and legal holds.
+
+mod holds;
 
 use crate::deletion::{NoLogQuery, has_stages};
 use crate::service::{Deletes, DeletesError};
@@ -32,10 +34,14 @@ struct Api {
     cancel_period: Duration,
 }
 
-/// `/loki/api/v1/delete`. A request can be cancelled for `cancel_period`.
+/// `/loki/api/v1/delete` and `/loki/api/v1/holds`. A request can be cancelled for `cancel_period`.
 pub fn routes(deletes: Deletes, limits: Arc<dyn TenantLimits>, clock: Arc<dyn Clock>, cancel_period: Duration) -> Router {
     let calls = get(list).post(create).put(create).delete(cancel);
-    Router::new().route("/loki/api/v1/delete", calls).with_state(Api { deletes, limits, clock, cancel_period })
+    Router::new()
+        .route("/loki/api/v1/delete", calls)
+        .route("/loki/api/v1/delete/receipt", get(receipt))
+        .route("/loki/api/v1/holds", get(holds::list).post(holds::create).delete(holds::release))
+        .with_state(Api { deletes, limits, clock, cancel_period })
 }
 
 /// Why a call was not answered. All texts end with a line break, as Loki's do.
@@ -57,6 +63,7 @@ impl IntoResponse for Refused {
             Refused::Tenancy(error) => (error.status(), error.body()),
             Refused::Disabled => (StatusCode::FORBIDDEN, self.to_string()),
             Refused::Invalid(text) => (StatusCode::BAD_REQUEST, text.clone()),
+            Refused::Deletes(DeletesError::Held(_)) => (StatusCode::CONFLICT, self.to_string()),
             Refused::Deletes(error) => match error.kind() {
                 kind @ (ErrorKind::Unavailable | ErrorKind::Internal | ErrorKind::Corrupt) => (http_status(kind), chain(error)),
                 kind => (http_status(kind), error.to_string()),
@@ -67,12 +74,15 @@ impl IntoResponse for Refused {
     }
 }
 
-/// Who calls, and the parameters of the URL, of each name the first.
+/// As [`called`], for a tenant that may delete.
 fn asked(api: &Api, request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
+    let (tenant, params) = called(request)?;
+    if api.limits.limits(&tenant).deletion_mode == "disabled" { Err(Refused::Disabled) } else { Ok((tenant, params)) }
+}
+
+/// Who calls, and the parameters of the URL, of each name the first.
+fn called(request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
     let tenant = Asker::found(request.extensions()).tenant()?;
-    if api.limits.limits(&tenant).deletion_mode == "disabled" {
-        return Err(Refused::Disabled);
-    }
     let (parts, _) = request.into_parts();
     let mut params = HashMap::new();
     for (name, value) in form_urlencoded::parse(query_of(&parts).unwrap_or_default().as_bytes()) {
@@ -142,13 +152,29 @@ async fn list(State(api): State<Api>, request: HttpRequest) -> Result<Response, 
     let (start, end) = (time(get("start"), "start")?, time(get("end"), "end")?);
     let in_force = api.deletes.in_force().await?;
     let overlaps = |request: &&crate::Request| start.is_none_or(|at| request.end >= at) && end.is_none_or(|at| request.start <= at);
-    let requests: Vec<Value> = in_force.requests(&tenant).filter(overlaps).map(shown).collect();
+    let requests: Vec<Value> = in_force.requests(&tenant).filter(overlaps).map(|request| shown(request, &in_force)).collect();
     // Loki's clients know no empty list.
     let answer = if requests.is_empty() { Value::Null } else { Value::Array(requests) };
-    Ok(([(header::CONTENT_TYPE, "application/json")], answer.to_string()).into_response())
+    Ok(json_answer(&answer))
 }
 
-fn shown(request: &crate::Request) -> Value {
+async fn receipt(State(api): State<Api>, request: HttpRequest) -> Result<Response, Refused> {
+    let (tenant, params) = asked(&api, request)?;
+    let id = params.get("request_id").ok_or_else(|| Refused::Invalid("request_id not set".to_owned()))?;
+    let (request, rewrites) = api.deletes.receipt(&tenant, id).await?;
+    Ok(json_answer(&json!({
+        "request_id": id,
+        "request": request.map(|request| shown(&request, &api.deletes.known())),
+        "removed_entries": rewrites.iter().map(|rewrite| rewrite.removed_entries).sum::<u64>(),
+        "rewrites": rewrites,
+    })))
+}
+
+fn json_answer(answer: &Value) -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], answer.to_string()).into_response()
+}
+
+fn shown(request: &crate::Request, in_force: &crate::InForce) -> Value {
     let mut shown = json!({
         "request_id": request.id,
         "start_time": seconds(request.start),
@@ -160,6 +186,10 @@ fn shown(request: &crate::Request) -> Value {
     });
     if request.removed > 0 {
         shown["removed_entries"] = json!(request.removed);
+    }
+    let holds = in_force.holds(&request.tenant, request.range());
+    if !holds.is_empty() {
+        shown["held_by"] = holds.into_iter().map(|hold| hold.id).collect();
     }
     shown
 }
@@ -206,7 +236,11 @@ mod tests {
     impl Server {
         /// Status, body, and the id of a new request.
         async fn call(&self, method: &str, query: &str) -> (u16, String, String) {
-            let request = http::Request::builder().method(method).uri(format!("/loki/api/v1/delete?{query}")).header("x-scope-orgid", "t");
+            self.call_at(method, "delete", query).await
+        }
+
+        async fn call_at(&self, method: &str, path: &str, query: &str) -> (u16, String, String) {
+            let request = http::Request::builder().method(method).uri(format!("/loki/api/v1/{path}?{query}")).header("x-scope-orgid", "t");
             let response = self.router.clone().oneshot(request.body(Body::empty()).expect("valid")).await.expect("it answers");
             let id = response.headers().get(ID_HEADER).map_or_else(String::new, |id| id.to_str().expect("text").to_owned());
             let status = response.status().as_u16();
@@ -245,6 +279,41 @@ mod tests {
         let (status, text, _) = server.call("DELETE", &format!("request_id={id}")).await;
         assert!(status == 400 && text.contains("past the deadline of 24h0m0s since its creation is not allowed"), "{text}");
         assert_eq!(server.call("DELETE", &format!("request_id={id}&force=true")).await.0, 204);
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn a_hold_refuses_new_requests_and_shows_in_earlier_ones() {
+        let server = server("filter-and-delete");
+        let json = |(_, body, _): (u16, String, String)| serde_json::from_str::<Value>(&body).expect("JSON");
+        let earlier = server.call("POST", ALL).await.2;
+        let hold = json(server.call_at("POST", "holds", "start=1767142800&reason=case+7").await);
+        let id = hold["hold_id"].as_str().expect("it has one");
+        let want = json!([{"hold_id": id, "start_time": 1_767_142_800, "end_time": null, "reason": "case 7", "created_at": 1_767_225_600}]);
+        assert_eq!(json(server.call_at("GET", "holds", "").await), want);
+        let (status, text, _) = server.call("POST", SOME).await;
+        assert!(status == 409 && text.starts_with(&format!("legal hold {id} (case 7)")), "{text}");
+        assert_eq!(server.call("POST", &format!("end=1767142799&{SOME}")).await.0, 204, "it ends before the hold");
+        assert_eq!(json(server.call("GET", "").await)[0]["held_by"], json!([id]));
+        assert_eq!(
+            json(server.call_at("GET", "delete/receipt", &format!("request_id={earlier}")).await)["request"]["held_by"],
+            json!([id])
+        );
+        for want in [204, 404] {
+            assert_eq!(server.call_at("DELETE", "holds", &format!("hold_id={id}")).await.0, want);
+        }
+        assert_eq!(server.call("POST", SOME).await.0, 204);
+        assert_eq!(server.call_at("GET", "delete/receipt", "request_id=none").await.0, 404);
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn holds_are_checked_and_bounded_and_need_no_deletion_mode() {
+        let server = server("disabled");
+        for wrong in ["reason=x", "start=1767142800", "start=1767142800&reason=a%0Ab", "start=1767142800&end=1767142800&reason=x"] {
+            assert_eq!(server.call_at("POST", "holds", wrong).await.0, 400, "{wrong}");
+        }
+        for number in 1..=101 {
+            assert_eq!(server.call_at("POST", "holds", "start=1767142800&reason=x").await.0, if number <= 100 { 200 } else { 429 });
+        }
     }
 
     #[tokio::test(flavor = "current_thread")]

@@ -1,5 +1,5 @@
 use serde::{Deserialize, Serialize};
-use skald_model::{TenantId, Timestamp};
+use skald_model::{TenantId, TimeRange, Timestamp};
 
 /// Lines that a tenant wants to be gone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,30 +27,36 @@ pub struct Request {
     pub removed: u64,
 }
 
-mod as_text {
+impl Request {
+    pub fn range(&self) -> TimeRange {
+        TimeRange::new(self.start, Timestamp(self.end.0.saturating_add(1)))
+    }
+}
+
+pub(crate) mod as_text {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serializer};
     use skald_model::TenantId;
 
-    pub(super) fn serialize<S: Serializer>(tenant: &TenantId, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(tenant: &TenantId, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(tenant.as_str())
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TenantId, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TenantId, D::Error> {
         TenantId::parse(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 
 /// Nanoseconds since 1970.
-mod as_number {
+pub(crate) mod as_number {
     use serde::{Deserialize, Deserializer, Serializer};
     use skald_model::Timestamp;
 
-    pub(super) fn serialize<S: Serializer>(at: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(at: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_i64(at.0)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
         i64::deserialize(deserializer).map(Timestamp)
     }
 }

@@ -1,23 +1,26 @@
-use crate::deletion::NoLogQuery;
-use crate::{Book, BookError, Deletion, Request};
+use crate::receipt::rewrites;
+use crate::{Book, BookError, Hold, InForce, Request, Rewrite};
 use async_trait::async_trait;
 use parking_lot::RwLock;
 use skald_model::seam::Seams;
-use skald_model::{ErrorKind, TenantId, Timestamp};
+use skald_model::{ErrorKind, TenantId, TimeRange, Timestamp};
 use skald_runtime::chain;
 use skald_store::ObjectStore;
-use std::collections::{BTreeMap, HashMap};
+use skald_store::hash_chain::ChainError;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
-use tracing::warn;
+use tracing::{info, warn};
 
 /// Age from which the book is read again, in case that other processes changed it and the news of that was lost.
 const FRESH: Duration = Duration::from_secs(60);
 /// Most requests of a tenant that are kept, the processed ones among them: each query looks at those of its time.
 pub const REQUESTS_MAX: usize = 1000;
+/// Most legal holds of a tenant.
+const HOLDS_MAX: usize = 100;
 /// How long a request stays in force for what comes late, after all that was stored had gone through it.
-const LATE: Duration = Duration::from_secs(30 * 86_400);
+pub const LATE: Duration = Duration::from_secs(30 * 86_400);
 /// How often a change is tried again that others were faster with.
 const ATTEMPTS_MAX: usize = 10;
 
@@ -68,19 +71,15 @@ struct Known {
     read_at: Option<Duration>,
 }
 
-/// What is deleted at one moment.
-#[derive(Debug, Default)]
-pub struct InForce {
-    pub book: Book,
-    by_tenant: HashMap<TenantId, Vec<Arc<Deletion>>>,
-}
-
-/// What a compactor is to take out of a tenant's objects.
-#[derive(Debug, Clone, Default)]
-pub struct Due {
-    /// All requests up to this number can no longer be cancelled. 0 where there is none.
-    pub number: u64,
-    pub deletions: Vec<Arc<Deletion>>,
+/// What a compactor did for the requests of a tenant.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Entries that it took out, by the id of the request.
+    pub removed: BTreeMap<String, u64>,
+    /// Numbers of the requests that all stored objects have gone through.
+    pub processed: Vec<u64>,
+    /// Numbers of the requests that need not stay in force any longer.
+    pub over: Vec<u64>,
 }
 
 /// Why a request was not accepted or not found, or what is deleted is not known.
@@ -89,7 +88,7 @@ pub enum DeletesError {
     #[error(transparent)]
     Book(#[from] BookError),
     /// A request of a later version.
-    #[error("the query of delete request {0} cannot be understood")]
+    #[error("this version cannot parse the query of delete request {0}: upgrade this process, or cancel the request")]
     Query(String),
     /// Others may not know of a change that was made.
     #[error("the delete requests have changed, but other processes may not know yet")]
@@ -107,6 +106,14 @@ pub enum DeletesError {
          query parameter"
     )]
     TooLate(String),
+    #[error("legal hold {} ({}) covers some of this time: release it, or delete around it", .0.id, .0.reason)]
+    Held(Box<Hold>),
+    #[error("a tenant can have {HOLDS_MAX} legal holds")]
+    TooManyHolds,
+    #[error("there is no legal hold with this id")]
+    NoSuchHold,
+    #[error("read the receipt")]
+    Receipt(#[from] ChainError),
 }
 
 impl DeletesError {
@@ -116,42 +123,11 @@ impl DeletesError {
             Self::Book(error) => error.kind(),
             Self::Query(_) => ErrorKind::Internal,
             Self::Untold(_) | Self::Busy => ErrorKind::Unavailable,
-            Self::TooMany => ErrorKind::LimitExceeded,
-            Self::NotFound => ErrorKind::NotFound,
-            Self::Processed | Self::TooLate(_) => ErrorKind::InvalidInput,
+            Self::Receipt(error) => error.kind(),
+            Self::TooMany | Self::TooManyHolds => ErrorKind::LimitExceeded,
+            Self::NotFound | Self::NoSuchHold => ErrorKind::NotFound,
+            Self::Processed | Self::TooLate(_) | Self::Held(_) => ErrorKind::InvalidInput,
         }
-    }
-}
-
-impl InForce {
-    fn new(book: Book, before: &InForce) -> Result<Self, DeletesError> {
-        let known: HashMap<u64, &Arc<Deletion>> = before.by_tenant.values().flatten().map(|deletion| (deletion.number, deletion)).collect();
-        let mut by_tenant: HashMap<TenantId, Vec<Arc<Deletion>>> = HashMap::new();
-        for request in &book.requests {
-            let deletion = match known.get(&request.number) {
-                Some(known) => (*known).clone(),
-                None => Arc::new(Deletion::new(request).map_err(|NoLogQuery| DeletesError::Query(request.id.clone()))?),
-            };
-            by_tenant.entry(request.tenant.clone()).or_default().push(deletion);
-        }
-        Ok(InForce { book, by_tenant })
-    }
-
-    /// What a tenant deleted, in the order of the requests.
-    pub fn of(&self, tenant: &TenantId) -> &[Arc<Deletion>] {
-        self.by_tenant.get(tenant).map_or(&[], Vec::as_slice)
-    }
-
-    /// A tenant's requests.
-    pub fn requests(&self, tenant: &TenantId) -> impl Iterator<Item = &Request> {
-        self.book.requests.iter().filter(move |request| request.tenant == *tenant)
-    }
-
-    /// What is to be taken out of a tenant's objects: the requests before the first that was made after `until`.
-    pub fn due(&self, tenant: &TenantId, until: Timestamp) -> Due {
-        let number = self.requests(tenant).take_while(|request| request.created <= until).last().map_or(0, |request| request.number);
-        let is_due = |deletion: &&Arc<Deletion>| deletion.number <= number;
-        Due { number, deletions: self.of(tenant).iter().filter(is_due).cloned().collect() }
     }
 }
 
@@ -215,15 +191,15 @@ impl Deletes {
             }
         }
         let book = Book::newest(self.0.store.as_ref()).await?;
-        self.take(book)
+        Ok(self.take(book))
     }
 
-    fn take(&self, book: Book) -> Result<Arc<InForce>, DeletesError> {
+    fn take(&self, book: Book) -> Arc<InForce> {
         let before = self.known();
         // An older book than one that was seen is none: the store lost some, or lists them late.
-        let in_force = if book.number > before.book.number { Arc::new(InForce::new(book, &before)?) } else { before };
+        let in_force = if book.number > before.book.number { Arc::new(InForce::new(book, &before)) } else { before };
         *self.0.known.write() = Known { in_force: in_force.clone(), read_at: Some(self.0.seams.clock.monotonic()) };
-        Ok(in_force)
+        in_force
     }
 
     /// Accepts a request: it is in force everywhere when this returns its id.
@@ -231,9 +207,16 @@ impl Deletes {
     /// # Errors
     /// See [`DeletesError`]. It may be in force then, or come into force.
     pub async fn add(&self, tenant: &TenantId, query: &str, start: Timestamp, end: Timestamp) -> Result<String, DeletesError> {
-        let id = format!("{:08x}", self.0.seams.random.next_u64() as u32);
+        let id = self.draw_id();
         let created = self.0.seams.clock.now();
         self.change(|book| {
+            // An attempt that seemed outrun may be what the others built on.
+            if book.requests.iter().any(|request| request.id == id && request.created == created) {
+                return Ok(());
+            }
+            if let Some(hold) = book.holds.iter().find(|hold| hold.tenant == *tenant && hold.range().overlaps(start, end)) {
+                return Err(DeletesError::Held(Box::new(hold.clone())));
+            }
             if book.requests.iter().filter(|request| request.tenant == *tenant).count() >= REQUESTS_MAX {
                 return Err(DeletesError::TooMany);
             }
@@ -268,16 +251,17 @@ impl Deletes {
         .await
     }
 
-    /// Notes what a compactor did: how many entries it took out for which request, and which requests all stored objects of their time have gone through.
+    /// Notes what a compactor did.
     ///
     /// # Errors
     /// See [`DeletesError`].
-    pub async fn note(&self, removed: &BTreeMap<u64, u64>, processed: &[u64]) -> Result<(), DeletesError> {
+    pub async fn note(&self, tenant: &TenantId, progress: &Progress) -> Result<(), DeletesError> {
         let now = self.0.seams.clock.now();
         self.change(|book| {
-            for request in &mut book.requests {
-                request.removed += removed.get(&request.number).copied().unwrap_or_default();
-                if processed.contains(&request.number) {
+            book.requests.retain(|request| !progress.over.contains(&request.number));
+            for request in book.requests.iter_mut().filter(|request| request.tenant == *tenant) {
+                request.removed += progress.removed.get(&request.id).copied().unwrap_or_default();
+                if progress.processed.contains(&request.number) {
                     request.processed.get_or_insert(now);
                 }
             }
@@ -286,22 +270,67 @@ impl Deletes {
         .await
     }
 
+    /// A request, while it is in force, and what it did to the store.
+    ///
+    /// # Errors
+    /// See [`DeletesError`].
+    pub async fn receipt(&self, tenant: &TenantId, id: &str) -> Result<(Option<Request>, Vec<Rewrite>), DeletesError> {
+        let request = self.read().await?.requests(tenant).find(|request| request.id == id).cloned();
+        let rewrites = rewrites(self.0.store.as_ref(), tenant, id, request.as_ref().map_or(TimeRange::ALL, Request::range)).await?;
+        if request.is_none() && rewrites.is_empty() { Err(DeletesError::NotFound) } else { Ok((request, rewrites)) }
+    }
+
+    /// Places a legal hold.
+    ///
+    /// # Errors
+    /// See [`DeletesError`]. It may be in force then, or come into force.
+    pub async fn hold(&self, tenant: &TenantId, range: TimeRange, reason: &str) -> Result<Hold, DeletesError> {
+        let (TimeRange { start, end }, created) = (range, self.0.seams.clock.now());
+        let hold = Hold { id: self.draw_id(), tenant: tenant.clone(), start, end, reason: reason.to_owned(), created };
+        self.change(|book| {
+            book.holds.retain(|other| *other != hold);
+            if book.holds.iter().filter(|other| other.tenant == *tenant).count() >= HOLDS_MAX {
+                return Err(DeletesError::TooManyHolds);
+            }
+            book.holds.push(hold.clone());
+            Ok(())
+        })
+        .await?;
+        info!(%tenant, id = hold.id, %start, %end, reason, "placed a legal hold");
+        Ok(hold)
+    }
+
+    /// Ends a legal hold.
+    ///
+    /// # Errors
+    /// See [`DeletesError`].
+    pub async fn release(&self, tenant: &TenantId, id: &str) -> Result<(), DeletesError> {
+        self.change(|book| {
+            let place = book.holds.iter().position(|hold| hold.tenant == *tenant && hold.id == id).ok_or(DeletesError::NoSuchHold)?;
+            book.holds.remove(place);
+            Ok(())
+        })
+        .await?;
+        info!(%tenant, id, "released a legal hold");
+        Ok(())
+    }
+
+    fn draw_id(&self) -> String {
+        format!("{:08x}", self.0.seams.random.next_u64() as u32)
+    }
+
     /// Replaces the book by what `change` makes of it, which is asked again when others were faster.
     async fn change(&self, change: impl Fn(&mut Book) -> Result<(), DeletesError>) -> Result<(), DeletesError> {
         let _turn = self.0.turn.lock().await;
-        let (store, random, now) = (self.0.store.as_ref(), self.0.seams.random.as_ref(), self.0.seams.clock.now());
+        let (store, random) = (self.0.store.as_ref(), self.0.seams.random.as_ref());
         for _ in 0..ATTEMPTS_MAX {
             let newest = Book::newest(store).await?;
             let mut done = Ok(());
-            let next = newest.followed_by(random, |book| {
-                let is_over = |request: &Request| request.processed.is_some_and(|at| at <= now.minus(LATE));
-                book.requests.retain(|request| !is_over(request));
-                done = change(book);
-            });
+            let next = newest.followed_by(random, |book| done = change(book));
             done?;
             if next.publish(store).await? {
                 let number = next.number;
-                self.take(next)?;
+                self.take(next);
                 return self.0.news.tell(number).await.map_err(DeletesError::Untold);
             }
         }

@@ -53,6 +53,7 @@ pub const TARGETS: &[Target] = &[
     index::FILE,
     index::PART,
     store::MANIFEST,
+    store::CHAIN,
     store::NAME,
     wal::SEGMENT,
     wal::BODIES,

@@ -1,7 +1,8 @@
-//! Manifests and names of files in the store.
+//! Manifests, hash chains and names of files in the store.
 
 use crate::Target;
 use skald_model::{Day, DiskId, TenantId, Timestamp};
+use skald_store::hash_chain::{Chain, Change, Hash, History, ObjectRecord, Reason, Step};
 use skald_store::manifest::{Content, Manifest, NamedFile, RowSummary, Writer};
 use skald_store::{ObjectName, TableFile, TableId};
 
@@ -65,6 +66,37 @@ pub(crate) const NAME: Target = Target {
     },
 };
 
+pub(crate) const CHAIN: Target = Target {
+    name: "chain",
+    about: "a hash chain, as it is and with its hashes put right; one that was read can be extended and read again",
+    seeds: || {
+        let mut chain = Chain::new(&table());
+        (0..2)
+            .map(|_| {
+                chain.push(change(), None);
+                chain.text().into()
+            })
+            .collect()
+    },
+    tokens: &["{", "}", "[", "]", "\"", ",", ":", "\n", " ", "null", "\"previous\"", "\"deleted\"", "\"seal\"", "2026-01-14:0:"],
+    run: |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        let links = text.lines().skip(1).filter_map(|line| line.split_once(' '));
+        let links: Vec<String> = links.map(|(_, json)| format!("{} {json}\n", Hash::of(json.as_bytes()))).collect();
+        for bytes in [bytes, format!("skald chain 1\n{}", links.concat()).as_bytes()] {
+            let Ok(mut chain) = Chain::parse(&table(), bytes) else { continue };
+            chain.push(change(), None);
+            assert!(History::of(&chain, &[]).objects["b"].is_live);
+            assert_eq!(Chain::parse(&table(), chain.text().as_bytes()), Ok(chain));
+        }
+    },
+};
+
+fn change() -> Change {
+    let step = Step::new(Reason::Merge, vec![ObjectRecord::named("a")], vec![ObjectRecord::hashed("b", Hash::of(b"b"))]);
+    Change { id: "1".to_owned(), at: 2, steps: vec![step] }
+}
+
 fn table() -> TableId {
     TableId { tenant: TenantId::parse("t").expect("valid"), day: Day(20_468) }
 }
@@ -79,6 +111,7 @@ fn manifest() -> Manifest {
         index: vec![file("index/00000000000000000000000000000003")],
         absorbed: vec![name("incoming/00000000000000000000000000000007-0000000004-0-default")],
         removed: Vec::new(),
+        changes: vec![change()],
         rows: [(name(flushed), RowSummary { count: 1, min_time: Timestamp(2), max_time: Timestamp(3) })].into(),
     };
     Manifest { number: 8, previous: 7, writer: Writer { disk: DiskId(7), put: 0xabc }, content }

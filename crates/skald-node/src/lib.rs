@@ -75,6 +75,10 @@ impl Site {
     /// When the disk fails.
     pub async fn tier(&self, remote: Arc<dyn ObjectStore>, one_of_many: bool) -> Result<Tier, StoreError> {
         let storage = &self.config.storage;
+        if !one_of_many {
+            let local = skald_store::LocalStore::open(self.seams.disk.clone(), self.seams.spawner.clone(), &self.config.objects_dir())?;
+            skald_store::tier::move_local_store(&local, remote.as_ref()).await?;
+        }
         let settings = TierSettings {
             queue_dir: self.config.objects_dir(),
             cache_dir: self.config.cache_dir(),

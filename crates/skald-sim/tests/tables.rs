@@ -179,7 +179,7 @@ impl History {
         let catalog = spawner.run(Catalog::open(store.clone(), self.world.clock.clone(), sizes, metrics)).expect("the disk works");
         let random = Arc::new(SeededRandom::new(self.random.next_u64()));
         let publisher = skald_store::Publisher { disk: skald_model::DiskId(1), random };
-        Inspector { store, catalog, publisher, pool: Arc::new(InlinePool) }
+        Inspector { store, catalog, publisher, pool: Arc::new(InlinePool), clock: self.world.clock.clone() }
     }
 
     /// Finds nothing wrong, throws all manifests and indexes away, builds them anew, and finds nothing wrong. Gives the tables.

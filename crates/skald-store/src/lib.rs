@@ -6,6 +6,7 @@ mod chain;
 pub mod conformance;
 mod data_dir;
 mod faulty;
+pub mod hash_chain;
 mod joining;
 mod late;
 mod local;
@@ -28,7 +29,7 @@ pub mod upload;
 mod within;
 
 pub use catalog::{
-    CacheSizes, Catalog, DataObject, Merge, MergeError, Metrics, OpenObject, PublishError, Publisher, ReadError, ReadQueued, Table,
+    CacheSizes, Catalog, DataObject, Merge, MergeError, Merged, Metrics, OpenObject, PublishError, Publisher, ReadError, ReadQueued, Table,
     TableError, TidyError, Told, Uncovered,
 };
 pub use data_dir::{DataDir, DataDirError, clock_file, replace_file};

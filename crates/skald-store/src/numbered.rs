@@ -44,12 +44,23 @@ impl NumberedError {
 pub struct Numbered<'a> {
     store: &'a dyn ObjectStore,
     folder: &'a str,
+    kept: usize,
 }
 
 impl<'a> Numbered<'a> {
     /// The document whose versions stand in `folder`, which ends with a slash.
     pub fn new(store: &'a dyn ObjectStore, folder: &'a str) -> Self {
-        Numbered { store, folder }
+        Numbered { store, folder, kept: KEPT }
+    }
+
+    /// The same document, of which only the newest `versions` stay.
+    pub(crate) fn keeping(self, versions: usize) -> Self {
+        Numbered { kept: versions, ..self }
+    }
+
+    /// The number of the newest version; 0 where there is none.
+    pub(crate) async fn newest_number(&self) -> Result<u64, NumberedError> {
+        Ok(self.list().await?.pop_last().map_or(0, |(number, _)| number))
     }
 
     /// The newest version and its number; nothing where there is none.
@@ -84,7 +95,7 @@ impl<'a> Numbered<'a> {
                 return Ok(false);
             }
         }
-        while listed.len() > KEPT
+        while listed.len() > self.kept
             && let Some((old, _)) = listed.pop_first()
         {
             // What stays goes with the next version.

@@ -54,6 +54,10 @@ pub trait ObjectStore: Send + Sync + 'static {
     }
     /// Says how large an object is of which parts are being read. A store with a cache may then fetch it whole when that is cheaper.
     fn note_size(&self, _name: &str, _size: u64) {}
+    /// As [`ObjectStore::get_range`] for a [stored](ObjectStore::is_stored) object, neither from a cache nor into one.
+    async fn get_uncached(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.get_range(name, range).await
+    }
     /// Whether reads of an object may be answered from a copy.
     fn may_read_copy(&self, _name: &str) -> bool {
         false

@@ -10,6 +10,7 @@ use skald_model::seam::Disk;
 use skald_ruler::{ALERTS, RULES};
 use skald_runtime::{StdDisk, chain};
 use skald_store::TableFile;
+use skald_store::hash_chain::FOLDER as CHAINS;
 use skald_store::manifest::{Content, Manifest};
 use std::collections::{BTreeSet, HashSet};
 use std::error::Error;
@@ -183,18 +184,27 @@ impl Copying<'_> {
     /// Copies one table after the other.
     fn objects(&mut self, from: &Source, to: &Path) -> Result<(), BackupError> {
         self.make_folder(to)?;
-        let tables: BTreeSet<String> = self.names(&from.objects, "")?.iter().filter_map(|name| table_of(name)).collect();
-        for table in &tables {
+        let mut tables: BTreeSet<String> = self.names(&from.objects, "")?.iter().filter_map(|name| table_of(name)).collect();
+        // A day that retention removed still has its chain.
+        for tenant in self.names_in(&from.objects.join(CHAINS))? {
+            tables.extend(self.chained(from, &tenant)?);
+        }
+        // Newest first: a chain names a link of an earlier day, which is in the copy then.
+        while let Some(table) = &tables.pop_last() {
             let mut attempts = 1..=ATTEMPTS_MAX;
             while let Err(error) = self.table(from, table, to) {
                 // Its objects were merged meanwhile, and the newest manifest names what they became.
                 if !matches!(error, BackupError::Removed(_)) || attempts.next().is_none() {
                     return Err(error);
                 }
-                let folder = to.join(table);
-                remove(self.disk, &folder)?;
-                self.folders.retain(|known| !known.starts_with(&folder));
+                for folder in [to.join(table), to.join(CHAINS).join(table)] {
+                    remove(self.disk, &folder)?;
+                    self.folders.retain(|known| !known.starts_with(&folder));
+                }
             }
+            // An earlier day may have begun during the backup.
+            let tenant = table.split('/').next().unwrap_or_default();
+            tables.extend(self.chained(from, tenant)?.into_iter().filter(|earlier| earlier < table));
         }
         // What was deleted stays so in the copy.
         self.newest(&from.objects.join(DELETES), &to.join(DELETES))?;
@@ -208,6 +218,11 @@ impl Copying<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The tables of a tenant that have a hash chain.
+    fn chained(&self, from: &Source, tenant: &str) -> Result<Vec<String>, BackupError> {
+        Ok(self.names_in(&from.objects.join(CHAINS).join(tenant))?.iter().map(|day| format!("{tenant}/{day}/")).collect())
     }
 
     /// What lies in a folder that may not be there.
@@ -230,10 +245,12 @@ impl Copying<'_> {
         Err(BackupError::Removed(from.to_owned()))
     }
 
-    /// Copies the newest manifest of a table, and all that is live by it.
+    /// Copies the hash chain and the newest manifest of a table, and all that is live by it.
     ///
     /// Objects are listed before the manifest is read: one that was merged and removed in between is made up for by the manifest.
     fn table(&mut self, from: &Source, table: &str, to: &Path) -> Result<(), BackupError> {
+        let (chain, copy) = (from.objects.join(CHAINS).join(table), to.join(CHAINS).join(table));
+        self.newest(&chain, &copy)?;
         let is_manifest = |name: &String| matches!(name.parse(), Ok(TableFile::Manifest(_)));
         let mut names: BTreeSet<String> = self.names(&from.objects, table)?.into_iter().filter(|name| !is_manifest(name)).collect();
         let newest = self.names(&from.objects, table)?.into_iter().rfind(is_manifest);
@@ -249,6 +266,10 @@ impl Copying<'_> {
                 });
                 names.extend(content.objects.into_iter().chain(content.index).map(|file| file.name));
             }
+        }
+        // Chain and manifest have to be of the same moment.
+        if self.names_in(&chain)?.iter().max() != self.names_in(&copy)?.iter().max() {
+            return Err(BackupError::Removed(chain));
         }
         for name in &names {
             let is_object = matches!(name.parse(), Ok(TableFile::Object(_)));

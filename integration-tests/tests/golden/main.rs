@@ -26,7 +26,7 @@ const LOSES_LINES: &str = "dev-order-013";
 
 /// Whether a vector changes what is stored, or depends on those of its group that do and were just asked: it is asked once.
 fn is_push(vector: &Value) -> bool {
-    vector["group"] == "push" || vector["path"] == "/otlp/v1/logs"
+    vector["group"] == "push" || vector["group"] == "delete" || vector["path"] == "/otlp/v1/logs"
 }
 
 fn folder() -> PathBuf {

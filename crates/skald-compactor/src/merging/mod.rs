@@ -3,14 +3,16 @@
 mod plan;
 
 use crate::build::build_index_of;
+use crate::removals::Removals;
 use crate::{BuildError, Compactor};
 use plan::{Rules, plan};
-use skald_block::{EncodedObject, WriterOptions};
-use skald_deletes::Cleaner;
+use skald_block::WriterOptions;
+use skald_deletes::{Cleaner, DeletesError, Progress};
 use skald_model::Day;
 use skald_runtime::chain;
-use skald_store::{DataObject, Merge, MergeError, Table, TableError, TableId};
-use std::collections::{BTreeMap, HashSet};
+use skald_store::hash_chain::{ChainError, ObjectRecord, Reason, Step};
+use skald_store::{DataObject, Merge, MergeError, Merged, Table, TableError, TableId};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
@@ -30,6 +32,12 @@ pub(crate) enum Failure {
     Build(#[from] BuildError),
     #[error(transparent)]
     Publish(#[from] TableError),
+    #[error(transparent)]
+    Chain(#[from] ChainError),
+    #[error(transparent)]
+    Deletes(#[from] DeletesError),
+    #[error("a legal hold was placed, or a delete request cancelled, in between")]
+    Revoked,
 }
 
 impl Compactor {
@@ -110,19 +118,19 @@ impl Compactor {
             return Ok(false);
         }
         let started = self.seams.clock.monotonic();
-        let (mut merges, mut removed) = (Vec::with_capacity(groups.len()), BTreeMap::new());
-        let due = self.due_deletes(&id.tenant).await;
+        let mut merges = Vec::with_capacity(groups.len());
+        // Without the requests nothing is taken out here, and retention says why.
+        let in_force = self.deletes.in_force().await.unwrap_or_default();
+        let removals = Removals::new(id, &in_force, self.due_deletes(&in_force, &id.tenant), Arc::default());
         for sources in groups {
-            if let Some((object, cleaner)) = self.join(&sources, due.cleaner(id.day, None)).await? {
-                cleaner.removed.iter().for_each(|(number, entries)| *removed.entry(*number).or_default() += entries);
-                merges.push(self.put(id, sources, object).await?);
+            if let Some(merged) = self.join(&sources, removals.cleaner()).await? {
+                merges.push(self.put(sources, merged, Reason::Merge).await?);
             }
         }
         if merges.is_empty() {
             return Ok(true);
         }
-        let manifest = self.publish(&table, &merges).await?;
-        self.note_removed(&removed, &[]).await;
+        let manifest = self.publish(&table, &merges, &removals).await?;
         let bytes = |merge: &Merge| merge.sources.iter().map(|source| source.size).sum::<u64>();
         let (sources, read) = (merges.iter().map(|merge| merge.sources.len() as u64).sum(), merges.iter().map(bytes).sum());
         let written: u64 = merges.iter().filter_map(|merge| merge.merged.as_ref()).map(|merged| merged.size).sum();
@@ -144,27 +152,37 @@ impl Compactor {
     }
 
     /// Puts merged objects in the place of their sources; the number of the manifest.
-    pub(crate) async fn publish(&self, table: &Table, merges: &[Merge]) -> Result<u64, Failure> {
+    pub(crate) async fn publish(&self, table: &Table, merges: &[Merge], removals: &Removals) -> Result<u64, Failure> {
+        self.check_sources(&table.id, merges).await?;
         let considered = considered(table, merges, |object| self.catalog.is_stored(object));
         let built = build_index_of(&self.catalog, table, considered, self.seams.cpu.as_ref()).await?;
-        Ok(self.catalog.publish_merges(table, merges, &built.considered, built.bytes, &self.publisher).await?)
+        if !removals.is_nothing() && !removals.is_allowed_by(&*self.deletes.read().await?) {
+            return Err(Failure::Revoked);
+        }
+        let manifest = self.catalog.publish_merges(table, merges, &built.considered, built.bytes, &self.publisher).await?;
+        self.record(&table.id).await;
+        let mut progress = Progress::default();
+        for (id, entries) in merges.iter().flat_map(|merge| &merge.step.deleted) {
+            *progress.removed.entry(id.clone()).or_default() += entries;
+        }
+        self.note(&table.id.tenant, &progress).await;
+        Ok(manifest)
     }
 
     /// Stores what was made of some objects. It is not live yet.
-    pub(crate) async fn put(&self, id: &TableId, sources: Vec<Arc<DataObject>>, object: Option<EncodedObject>) -> Result<Merge, Failure> {
-        let merged = match &object {
-            Some(object) => Some(self.catalog.put_merged(id, &sources[0].name.class, object, &self.publisher).await?),
-            None => None,
-        };
-        Ok(Merge { sources, merged })
+    pub(crate) async fn put(&self, sources: Vec<Arc<DataObject>>, made: Merged<Cleaner>, reason: Reason) -> Result<Merge, Failure> {
+        let removed = sources.iter().zip(made.hashes).map(|(source, hash)| ObjectRecord::hashed(&source.path, hash)).collect();
+        let (mut step, mut merged) = (Step { reason, removed, added: Vec::new(), deleted: made.sieve.deleted }, None);
+        if let Some((object, hash)) = &made.object {
+            let name = &sources[0].name;
+            let stored = merged.insert(self.catalog.put_merged(&name.table, &name.class, object, &self.publisher).await?);
+            step.added.push(ObjectRecord::hashed(&stored.path, *hash));
+        }
+        Ok(Merge { sources, merged, step, is_undoable: false })
     }
 
     /// One object of several, and what the cleaner did. Nothing when one of them cannot be read: it is left alone from then on.
-    pub(crate) async fn join(
-        &self,
-        sources: &[Arc<DataObject>],
-        cleaner: Cleaner,
-    ) -> Result<Option<(Option<EncodedObject>, Cleaner)>, Failure> {
+    pub(crate) async fn join(&self, sources: &[Arc<DataObject>], cleaner: Cleaner) -> Result<Option<Merged<Cleaner>>, Failure> {
         match self.catalog.merge(sources, self.seams.spawner.as_ref(), self.packing(sources), cleaner).await {
             Ok(joined) => Ok(Some(joined)),
             Err(error) if error.culprit().is_some() => {

@@ -203,6 +203,7 @@ impl Querier {
             return Ok(Sources::default());
         }
         let in_force = self.inner.deletes.in_force().await?;
+        in_force.check(caller.tenants(), range)?;
         let reader = self.reader(caller);
         let timer = caller.work().time(Step::Index);
         let sources = gather::gather(self.ingester(), &reader, caller.tenants(), wanted, range).await?;

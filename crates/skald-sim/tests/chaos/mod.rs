@@ -10,6 +10,7 @@ use futures::future::join_all;
 use ledger::Ledger;
 use plan::Plan;
 use skald_sim::cluster::{Cluster, Machine};
+use skald_store::hash_chain::verify;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -75,6 +76,9 @@ impl Story {
             ledger.wait_until_whole(&machines.fronts, HEALS_WITHIN).await;
             cluster.sleep(MERGED_AFTER).await;
             ledger.wait_until_whole(&machines.fronts, HEALS_WITHIN).await;
+            let owner = skald_sim::tenant(skald_sim::cluster::TENANT);
+            let days = verify(cluster.bucket.as_ref(), &owner, skald_model::TimeRange::ALL, &[], &skald_testkit::InlinePool).await;
+            assert_eq!(days.expect("the bucket has healed").into_values().flat_map(|day| day.findings).next(), None);
         });
         cluster.end();
         ledger.told()

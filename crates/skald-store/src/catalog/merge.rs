@@ -1,14 +1,26 @@
 //! Making one object of several stored ones.
 
 use super::{Catalog, DataObject, ReadError};
+use crate::hash_chain::Hash;
 use crate::joining::{Place, Source, Waiting};
+use sha2::{Digest, Sha256};
 use skald_block::{EncodeError, EncodedObject, JoinError, ObjectInfo, Sieve, WriterOptions};
 use skald_model::ErrorKind;
 use skald_model::seam::{Spawner, Stopped, run_blocking};
 use std::sync::Arc;
 
-/// Bytes of a remote object that are fetched at a time.
+/// Bytes of an object that are fetched or hashed at a time.
 const PIECE: u64 = 8 << 20;
+
+/// What came of a merge.
+pub struct Merged<S> {
+    /// The new object and its hash. None where nothing is left.
+    pub object: Option<(EncodedObject, Hash)>,
+    /// Of the sources, in their order.
+    pub hashes: Vec<Hash>,
+    /// The sieve, with what it has counted.
+    pub sieve: S,
+}
 
 /// Why objects were not merged.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +31,15 @@ pub enum MergeError {
     /// One is damaged, or does not belong to the others.
     #[error("merge data objects")]
     Join(#[from] JoinError),
+    /// The disk did not give all of one.
+    #[error("read data object '{path}' to hash it")]
+    Unreadable {
+        /// Its name.
+        path: String,
+        /// Cause.
+        #[source]
+        source: crate::StoreError,
+    },
     /// The process stops.
     #[error("merging was stopped")]
     Stopped,
@@ -30,6 +51,7 @@ impl MergeError {
         match self {
             Self::Read(source) => source.kind(),
             Self::Join(source) => source.kind(),
+            Self::Unreadable { source, .. } => source.kind(),
             Self::Stopped => ErrorKind::Unavailable,
         }
     }
@@ -37,7 +59,7 @@ impl MergeError {
     /// Name of the object that cannot be merged, now or later.
     pub fn culprit(&self) -> Option<&str> {
         match self {
-            Self::Read(ReadError::Damaged { path, .. }) => Some(path),
+            Self::Read(ReadError::Damaged { path, .. }) | Self::Unreadable { path, .. } => Some(path),
             Self::Read(ReadError::Store { path, source }) if source.kind() == ErrorKind::NotFound => Some(path),
             Self::Join(JoinError::Read { name, .. } | JoinError::Damaged { name, .. } | JoinError::Foreign { name, .. }) => Some(name),
             Self::Read(_) | Self::Join(_) | Self::Stopped => None,
@@ -46,7 +68,7 @@ impl MergeError {
 }
 
 impl Catalog {
-    /// One object with all entries of `sources` that `sieve` leaves, each once: streams by their labels, entries by their time. None where nothing is left. It stands
+    /// One object with all entries of `sources` that `sieve` leaves, each once: streams by their labels, entries by their time. It stands
     /// nowhere yet; see [`Catalog::put_merged`].
     ///
     /// Memory: the new object, a block of each source, and, where the store is remote, the sources as they are stored.
@@ -59,7 +81,7 @@ impl Catalog {
         spawner: &dyn Spawner,
         options: WriterOptions,
         sieve: S,
-    ) -> Result<(Option<EncodedObject>, S), MergeError> {
+    ) -> Result<Merged<S>, MergeError> {
         let first = sources.first().ok_or(JoinError::Write(EncodeError::Empty))?;
         let info = ObjectInfo { replaces: Vec::new(), ..self.load_footer(first).await?.info };
         let mut inputs = Vec::with_capacity(sources.len());
@@ -70,13 +92,19 @@ impl Catalog {
             };
             inputs.push(Source { name: source.path.clone(), size: source.size, place });
         }
-        let waiting = Waiting::default();
+        let hash = move || (inputs.iter().map(Source::hash).collect::<Result<Vec<_>, _>>(), inputs);
+        let (hashes, inputs) = run_blocking(spawner, hash).await.map_err(|Stopped| MergeError::Stopped)?;
+        let (hashes, waiting) = (hashes?, Waiting::default());
         let join = waiting.join(inputs, info, options, sieve);
-        match run_blocking(spawner, join).await.map_err(|Stopped| MergeError::Stopped)? {
-            (Ok(object), sieve) => Ok((Some(object), sieve)),
-            (Err(JoinError::Write(EncodeError::Empty)), sieve) => Ok((None, sieve)),
+        let merge = move || match join() {
+            (Ok(object), sieve) => {
+                let hash = Hash::of(&object.bytes);
+                Ok(Merged { object: Some((object, hash)), hashes, sieve })
+            }
+            (Err(JoinError::Write(EncodeError::Empty)), sieve) => Ok(Merged { object: None, hashes, sieve }),
             (Err(error), _) => Err(error.into()),
-        }
+        };
+        run_blocking(spawner, merge).await.map_err(|Stopped| MergeError::Stopped)?
     }
 
     async fn fetch(&self, object: &DataObject) -> Result<bytes::Bytes, ReadError> {
@@ -85,5 +113,21 @@ impl Catalog {
             bytes.extend_from_slice(&self.read(object, start..object.size.min(start + PIECE)).await?);
         }
         Ok(bytes.freeze())
+    }
+}
+
+impl Source {
+    /// Blocks on the disk.
+    fn hash(&self) -> Result<Hash, MergeError> {
+        let files = match &self.place {
+            Place::Memory(bytes) => return Ok(Hash::of(bytes)),
+            Place::Disk(files) => files,
+        };
+        let mut hasher = Sha256::new();
+        for start in (0..self.size).step_by(PIECE as usize) {
+            let piece = files.get_range_blocking(&self.name, start..self.size.min(start + PIECE));
+            hasher.update(piece.map_err(|source| MergeError::Unreadable { path: self.name.clone(), source })?);
+        }
+        Ok(Hash::finish(hasher))
     }
 }

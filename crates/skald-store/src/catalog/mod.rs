@@ -9,6 +9,7 @@ mod object;
 mod publish;
 mod read;
 mod reading;
+mod recording;
 mod removal;
 mod slot;
 mod swap;
@@ -16,7 +17,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use merge::MergeError;
+pub use merge::{MergeError, Merged};
 pub use metrics::Metrics;
 pub use object::{DataObject, OpenObject, ReadError};
 pub use publish::{Merge, Publisher, TableError};

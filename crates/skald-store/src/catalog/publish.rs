@@ -2,6 +2,7 @@
 
 use super::slot::{Current, Fresh, ManifestState, Slot};
 use super::{Catalog, DataObject, Table};
+use crate::hash_chain::Step;
 use crate::manifest::{self, Content, Manifest, NamedFile, Writer};
 use crate::{IndexName, ObjectName, Origin, StoreError, TableId};
 use bytes::Bytes;
@@ -30,6 +31,10 @@ pub struct Merge {
     pub sources: Vec<Arc<DataObject>>,
     /// Has what is left of their entries, each once; from [`Catalog::put_merged`]. None where nothing is left.
     pub merged: Option<Arc<DataObject>>,
+    /// What the hash chain is to say of it.
+    pub step: Step,
+    /// Whether the sources' files are left to [`Catalog::tidy`], so that the step can be undone.
+    pub is_undoable: bool,
 }
 
 /// Why a table has no new manifest.
@@ -140,9 +145,12 @@ impl Catalog {
         let sources = || merges.iter().flat_map(|merge| &merge.sources);
         let mut absorbed = current.absorbed;
         absorbed.extend(sources().filter(|source| source.name.is_incoming()).map(|source| source.path.clone()));
+        // A table of which nothing is left is a removed one, and has no index.
+        let file = (merges.is_empty() || !objects.is_empty()).then_some(file);
         let content = Content {
             objects: objects.iter().map(|object| NamedFile { name: object.path.clone(), size: object.size }).collect(),
-            index: vec![file.clone()],
+            index: file.iter().cloned().collect(),
+            changes: self.changes_with(current.changes, merges.iter().map(|merge| merge.step.clone()).collect(), by),
             absorbed: absorbed.into_iter().collect(),
             rows: objects.iter().filter_map(|object| Some((object.path.clone(), object.rows()?))).collect(),
             ..Content::default()
@@ -152,17 +160,17 @@ impl Catalog {
             objects.iter().for_each(|object| object.set_named(true));
             slot.know(Some(&manifest));
             let table = Arc::make_mut(&mut slot.table);
-            table.index = Some(self.table_index(&file));
+            table.index = file.map(|file| self.table_index(&file));
             // Flushes and uploads may have changed other objects meanwhile.
             table.objects = with_merges(&table.objects, merges);
         });
         merges.iter().filter_map(|merge| merge.merged.as_ref()).for_each(|merged| self.note_live(merged));
-        let sources: Vec<Arc<DataObject>> = sources().cloned().collect();
-        if self.is_shared {
-            self.count_out(&sources);
-            self.change_slot(id, |slot| slot.files.others.extend(sources.iter().map(|source| source.path.clone())));
-        } else {
-            self.retire(sources, SOURCES_STAY);
+        for merge in merges {
+            if self.is_shared || merge.is_undoable {
+                self.withdraw(id, &merge.sources);
+            } else {
+                self.retire(merge.sources.clone(), SOURCES_STAY);
+            }
         }
         Ok(manifest.number)
     }

@@ -2,6 +2,7 @@
 
 use super::slot::{Listed, ManifestState, Slot, stored_files};
 use super::{Catalog, DataObject, Publisher, TableError};
+use crate::hash_chain::{ObjectRecord, Reason, Step};
 use crate::manifest::{self, Content, GRACE, LoadError, Manifest};
 use crate::{ManifestName, StoreError, TableId};
 use skald_model::seam::Random;
@@ -47,7 +48,11 @@ impl Catalog {
                 // Readers may still hold what an earlier removal took away.
                 absorbed.extend(current.absorbed.iter().cloned());
             }
-            let content = Content { absorbed: absorbed.into_iter().collect(), ..Content::default() };
+            // Without a readable manifest, any merged object may be live.
+            let merged = slot.files.others.iter().filter(|path| slot.table.problem.is_some() && path.contains("/merged/"));
+            let removed = objects.iter().map(|object| &object.path).chain(merged).map(|path| ObjectRecord::named(path)).collect();
+            let changes = self.changes_with(slot.carried(), vec![Step::new(Reason::Retention, removed, Vec::new())], by);
+            let content = Content { absorbed: absorbed.into_iter().collect(), changes, ..Content::default() };
             (slot.files.newest(), content, objects)
         });
         if objects.is_empty() && !self.has_problem(&id) {
@@ -64,12 +69,19 @@ impl Catalog {
             table.problem = None;
             // The cache is no reader.
             table.index.take().iter().for_each(|index| index.forget());
-            slot.files.others.extend(gone.iter().map(|object| object.path.clone()));
             gone
         });
-        self.count_out(&gone);
-        self.withdrawn.lock().extend(gone.iter().map(Arc::downgrade));
+        self.withdraw(&id, &gone);
         Ok(gone.iter().map(|object| object.size).sum())
+    }
+
+    /// Leaves objects that were just taken out of their table to [`Catalog::tidy`].
+    pub(super) fn withdraw(&self, id: &TableId, gone: &[Arc<DataObject>]) {
+        self.change_slot(id, |slot| slot.files.others.extend(gone.iter().map(|object| object.path.clone())));
+        self.count_out(gone);
+        if !self.is_shared {
+            self.withdrawn.lock().extend(gone.iter().map(Arc::downgrade));
+        }
     }
 
     fn has_problem(&self, id: &TableId) -> bool {
@@ -171,10 +183,18 @@ impl Catalog {
     /// Deletes the files of a table that nobody needs any more, and gives how many these were. `now` is the time by the clock of the store,
     /// see [`Catalog::store_now`]. Before index files or merged objects go that no manifest names, the newest manifest gets a successor that says the same: who
     /// put them, and has not published them yet, finds its number taken. What [`Catalog::remove_day`] removed goes after `delay`, and not as long as a reader holds some of it.
+    /// The objects named in `spared` stay.
     ///
     /// # Errors
     /// When the store fails, or a manifest that is kept cannot be read: what it names is not known then, and nothing is deleted.
-    pub async fn tidy(&self, id: &TableId, now: Timestamp, delay: Duration, by: &Publisher) -> Result<usize, TidyError> {
+    pub async fn tidy(
+        &self,
+        id: &TableId,
+        now: Timestamp,
+        delay: Duration,
+        spared: &HashSet<String>,
+        by: &Publisher,
+    ) -> Result<usize, TidyError> {
         // Who does not know which objects are live must not delete what says so.
         self.read_manifest(id).await;
         let turn = self.change_slot(id, |slot| slot.turn.clone());
@@ -203,12 +223,13 @@ impl Catalog {
         // Other processes may work for so long by what they listed before.
         let delay = if self.is_shared { delay.max(GRACE) } else { delay };
         let mut garbage = manifest::garbage(&listing, &kept, now, delay);
-        let retired = self.retired_names(id);
-        // Without the manifest that removed the day, an object that a reader still holds would be live again.
-        if !retired.is_empty() && kept.last().is_some_and(Manifest::removes_all) {
+        let mut staying = self.retired_names(id);
+        staying.extend(garbage.iter().filter(|name| spared.contains(*name)).cloned());
+        // Without the manifest that removed the day, an object that stays would be live again.
+        if !staying.is_empty() && kept.last().is_some_and(Manifest::removes_all) {
             return Ok(0);
         }
-        garbage.retain(|name| !retired.contains(name));
+        garbage.retain(|name| !staying.contains(name));
         self.change_slot(id, |slot| {
             slot.files = stored_files(&listing);
             // Whatever the listing says, what readers are given stays.

@@ -1,6 +1,7 @@
 //! A table as the catalogue keeps it.
 
 use super::{DataObject, Table};
+use crate::hash_chain::Change;
 use crate::manifest::{Listing, Manifest};
 use crate::{ObjectName, TableId};
 use skald_model::Timestamp;
@@ -74,6 +75,7 @@ impl Fresh {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Current {
     pub(super) absorbed: BTreeSet<String>,
+    pub(super) changes: Vec<Change>,
 }
 
 /// Files of the table beside its live incoming objects.
@@ -131,7 +133,8 @@ impl Slot {
     pub(super) fn know(&mut self, newest: Option<&Manifest>) {
         Arc::make_mut(&mut self.table).manifest = newest.map_or(0, |manifest| manifest.number);
         let absorbed = newest.iter().flat_map(|manifest| &manifest.content.absorbed).cloned().collect();
-        self.manifest = ManifestState::Known(Current { absorbed });
+        let changes = newest.iter().flat_map(|manifest| &manifest.content.changes).cloned().collect();
+        self.manifest = ManifestState::Known(Current { absorbed, changes });
     }
 
     pub(super) fn needs_listing(&self) -> bool {

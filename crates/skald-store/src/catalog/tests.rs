@@ -2,6 +2,7 @@ mod bucket;
 mod reading;
 
 use super::*;
+use crate::hash_chain::{Reason, Step};
 use crate::manifest::{self, ABANDONED_AFTER, GRACE};
 use crate::{Fault, FaultyStore, MemoryStore, ObjectMeta, Operation, Origin};
 use async_trait::async_trait;
@@ -88,7 +89,7 @@ impl World {
 
     /// Deletes at once what was removed, as far as nobody holds it.
     fn purge(&self, catalog: &Catalog) -> Result<usize, TidyError> {
-        block_on(catalog.tidy(&table("t"), self.clock.now(), Duration::ZERO, &self.publisher()))
+        block_on(catalog.tidy(&table("t"), self.clock.now(), Duration::ZERO, &[].into(), &self.publisher()))
     }
 
     fn names(&self) -> Vec<String> {
@@ -350,7 +351,7 @@ fn old_manifests_and_indexes_go_when_their_time_has_come() {
     let catalog = world.open();
     let tidy = |catalog: &Catalog| {
         let now = block_on(catalog.store_now(world.random.as_ref())).expect("the store tells");
-        block_on(catalog.tidy(&table("t"), now, Duration::ZERO, &world.publisher())).expect("the store deletes")
+        block_on(catalog.tidy(&table("t"), now, Duration::ZERO, &[].into(), &world.publisher())).expect("the store deletes")
     };
     for generation in 0..3 {
         world.flush(&catalog, "t", generation..generation + 1);
@@ -398,8 +399,9 @@ fn the_files_of_a_removed_day_stay_for_the_delay_also_over_a_start() {
     world.remove(&catalog, "t");
     assert!(live(&catalog, "t").is_empty() && catalog.days(&tenant("t")).is_empty());
     let (files, delay) = (world.names(), GRACE * 3);
-    let tidy =
-        |catalog: &Catalog| block_on(catalog.tidy(&table("t"), world.clock.now(), delay, &world.publisher())).expect("the store deletes");
+    let tidy = |catalog: &Catalog| {
+        block_on(catalog.tidy(&table("t"), world.clock.now(), delay, &[].into(), &world.publisher())).expect("the store deletes")
+    };
     world.clock.advance(delay - Duration::from_secs(1));
     let again = world.open();
     assert_eq!(again.untidy_tables(), [table("t")], "found without reading");
@@ -480,10 +482,16 @@ impl World {
         let sources = of_table.objects.clone();
         let joined =
             block_on(catalog.merge(&sources, SimSpawner::new().as_ref(), WriterOptions::default(), KeepAll)).expect("they can be joined");
-        let object = joined.0.expect("they have rows");
+        let (object, _) = joined.object.expect("they have rows");
         let merged = block_on(catalog.put_merged(&table("t"), "default", &object, &self.publisher())).expect("the store takes it");
         let index = IndexWriter::new(vec![merged.path.clone()]).expect("one name").finish().expect("it is small");
-        Begun { table: of_table, considered: vec![merged.clone()], merges: vec![Merge { sources, merged: Some(merged) }], index }
+        let step = Step::new(Reason::Merge, Vec::new(), Vec::new());
+        Begun {
+            table: of_table,
+            considered: vec![merged.clone()],
+            merges: vec![Merge { sources, merged: Some(merged), step, is_undoable: false }],
+            index,
+        }
     }
 
     fn end_merge(&self, catalog: &Catalog, begun: &Begun) -> Result<u64, TableError> {
@@ -557,7 +565,10 @@ fn a_merge_whose_publisher_slept_until_its_files_were_removed_is_not_published()
     let begun = world.begin_merge(&catalog);
     world.clock.advance(ABANDONED_AFTER);
     let other = world.open();
-    assert_eq!(block_on(other.tidy(&table("t"), world.clock.now(), Duration::ZERO, &world.publisher())).expect("the store deletes"), 1);
+    assert_eq!(
+        block_on(other.tidy(&table("t"), world.clock.now(), Duration::ZERO, &[].into(), &world.publisher())).expect("the store deletes"),
+        1
+    );
     assert!(!world.names().contains(&begun.considered[0].path), "no manifest named it for half a day");
     assert!(world.end_merge(&catalog, &begun).is_err());
     assert_eq!(world.rows(), 3);
@@ -601,7 +612,8 @@ fn what_another_process_merged_is_found_when_the_store_is_listed_again() {
     assert_eq!(live(&catalog, "t")[0].path, begun.considered[0].path);
     drop(begun);
     world.clock.advance(GRACE - Duration::from_secs(1));
-    let tidy = || block_on(other.tidy(&table("t"), world.clock.now(), Duration::ZERO, &world.publisher())).expect("the store deletes");
+    let tidy =
+        || block_on(other.tidy(&table("t"), world.clock.now(), Duration::ZERO, &[].into(), &world.publisher())).expect("the store deletes");
     assert_eq!((tidy(), world.rows()), (0, 3));
     world.clock.advance(Duration::from_secs(1));
     assert_eq!((tidy(), world.rows()), (3, 3));

@@ -29,7 +29,7 @@ pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
 /// [`kept`] names, all of them; `now` is the time by the clock of the store, see [`store_now`].
 ///
 /// - A merged object or index file goes when no kept manifest names it and it was put [`ABANDONED_AFTER`] ago.
-/// - An incoming object goes when every kept manifest absorbs it, and `delay` after the oldest of these was put.
+/// - An incoming object goes when every kept manifest absorbs it, and `delay`, at most [`GRACE`], after the oldest of these was put.
 /// - A manifest goes when it is not kept.
 ///
 /// A table whose newest manifest names nothing was removed as a whole. All of it stays for `delay`, so that it can be brought back, and then goes without
@@ -37,6 +37,8 @@ pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
 pub fn garbage(listing: &Listing, kept: &[Manifest], now: Timestamp, delay: Duration) -> Vec<String> {
     let removal = kept.last().filter(|newest| newest.removes_all());
     let kept = removal.map_or(kept, std::slice::from_ref);
+    // With a longer wait, a table that keeps getting manifests would never let go of deleted lines.
+    let delay = if removal.is_some() { delay } else { delay.min(GRACE) };
     let is_due = kept.first().and_then(|oldest| listing.manifests.get(&oldest.number)).is_some_and(|meta| meta.modified.plus(delay) <= now);
     if removal.is_some() && !is_due {
         return Vec::new();

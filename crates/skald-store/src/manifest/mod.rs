@@ -22,6 +22,7 @@ pub use load::{Listing, LoadError, TableFiles, list_table, load_table, read_mani
 pub use publish::{PublishError, publish};
 pub use text::ManifestError;
 
+use crate::hash_chain::Change;
 use skald_block::ObjectSummary;
 use skald_model::seam::Random;
 use skald_model::{DiskId, Timestamp};
@@ -60,6 +61,8 @@ pub struct Content {
     pub removed: Vec<String>,
     /// What is known of the rows of live objects, by name. Not every publisher knows them.
     pub rows: BTreeMap<String, RowSummary>,
+    /// What this manifest changes, after those changes of earlier ones that may not be in the hash chain yet.
+    pub changes: Vec<Change>,
 }
 
 /// What rows an object has.

@@ -2,6 +2,7 @@
 
 use super::absorbed::{Absorbed, group};
 use super::{Content, Manifest, NamedFile, RowSummary, Writer};
+use crate::hash_chain::Change;
 use crate::{TableFile, TableId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -73,6 +74,8 @@ struct Text {
     absorbed: Vec<Absorbed>,
     #[serde(default, skip_serializing)]
     removed: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<Change>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -133,6 +136,7 @@ impl Manifest {
             index: files(&self.content.index)?,
             absorbed: group(table, names(&self.content.absorbed)?),
             removed: Vec::new(),
+            changes: self.content.changes.clone(),
         };
         let json = serde_json::to_string(&text).expect("texts and numbers are JSON");
         let bytes = format!("{MAGIC}{VERSION} {:08x}\n{json}\n", crc32fast::hash(json.as_bytes()));
@@ -190,6 +194,7 @@ impl Manifest {
             absorbed,
             removed: names(text.removed)?,
             rows,
+            changes: text.changes,
         };
         Ok(Manifest { number, previous: text.previous, writer, content })
     }

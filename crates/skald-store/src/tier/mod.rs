@@ -10,11 +10,13 @@
 mod cache;
 mod fill;
 mod metrics;
+mod moving;
 mod queue;
 #[cfg(test)]
 mod tests;
 
 pub use metrics::TierMetrics;
+pub use moving::move_local_store;
 pub use queue::Queued;
 pub(crate) use queue::{age, folder_of};
 
@@ -222,6 +224,10 @@ impl ObjectStore for Tier {
 
     fn note_size(&self, name: &str, size: u64) {
         self.0.reads.note_size(name, size);
+    }
+
+    async fn get_uncached(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.0.remote.get_range(name, range).await
     }
 
     fn may_read_copy(&self, name: &str) -> bool {

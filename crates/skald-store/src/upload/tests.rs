@@ -311,7 +311,7 @@ fn what_retention_removes_while_it_is_uploaded_does_not_come_back() {
         setup.upload(&life);
         setup.run(life.catalog.sweep()).expect("sweep");
         let table = TableId { tenant: tenant(), day: Day(0) };
-        setup.run(life.catalog.tidy(&table, setup.world.clock.now(), Duration::ZERO, &by)).expect("the store is well");
+        setup.run(life.catalog.tidy(&table, setup.world.clock.now(), Duration::ZERO, &[].into(), &by)).expect("the store is well");
         assert!(setup.stored().is_empty() && life.tier.queued().is_empty(), "{first}, {fault:?}: {:?}", setup.stored());
         assert_eq!(setup.rows(&setup.start()), 0);
     }

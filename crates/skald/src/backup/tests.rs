@@ -211,3 +211,28 @@ fn what_is_there_is_not_written_over_and_what_is_missing_is_named() {
     busy.disk.remove_file(Path::new("/data/skald")).expect("it is there");
     assert!(matches!(busy.copy("/other"), Err(BackupError::NoDataDir(_))));
 }
+
+fn plant_chain(disk: &SimDisk, day: &str, links: u64) {
+    let folder = Path::new("/data/objects/~chain/t").join(day);
+    let _ = disk.remove_dir_all(&folder);
+    disk.create_dir_all(&folder).expect("it is in memory");
+    disk.plant(&folder.join(format!("{links:020}")), b"chain");
+}
+
+#[test]
+fn chain_and_manifest_of_a_copy_are_of_one_moment_and_removed_days_keep_their_chains() {
+    let mut seen = BTreeSet::new();
+    for merge_at in 0..12 {
+        let busy = Busy::new(merge_at, |disk| {
+            merge(disk);
+            plant_chain(disk, "2026-01-15", 2);
+        });
+        (1..=2).for_each(|generation| busy.disk.plant(&Path::new(DAY).join(object(generation)), b"object"));
+        ["2026-01-01", "2026-01-15"].into_iter().for_each(|day| plant_chain(&busy.disk, day, 1));
+        busy.copy("/backup").expect("a server that works is no reason to fail");
+        let has = |folder: &str, number: u64| busy.disk.read(Path::new(&format!("/backup/objects/{folder}/{number:020}"))).is_ok();
+        assert!(has("~chain/t/2026-01-01", 1));
+        seen.insert([has("~chain/t/2026-01-15", 1), has("~chain/t/2026-01-15", 2), has("t/2026-01-15/manifest", 4)]);
+    }
+    assert_eq!(seen, [[true, false, false], [false, true, true]].into());
+}

@@ -72,6 +72,16 @@ pub enum Ask {
         #[command(subcommand)]
         command: DeleteCommand,
     },
+    /// Keep a span of time from retention and deletes: legal holds.
+    Hold {
+        /// What to do.
+        #[command(subcommand)]
+        command: super::hold::HoldCommand,
+    },
+    /// List what retention would remove from a data directory or bucket, and why.
+    Retention(super::retention::RetentionArgs),
+    /// Check by a tenant's hash chain that nothing in a data directory or bucket was altered or lost. The exit code is 1 when something was.
+    Verify(super::verify::VerifyArgs),
     /// Check files of alerting and recording rules, and bring them to the server.
     Rules {
         /// What to do.
@@ -130,6 +140,12 @@ pub enum DeleteCommand {
     Create(DeleteCreateArgs),
     /// List the requests.
     List,
+    /// Show what a request did to the store: the objects rewritten, the entries gone, the hashes before and after.
+    Receipt {
+        /// As `create` printed it.
+        #[arg(long)]
+        request_id: String,
+    },
     /// Take a request back. Lines that were taken out of the store already do not come back.
     Cancel {
         /// As `create` printed it.
@@ -583,8 +599,8 @@ pub struct FsckArgs {
     /// found by checking only. Days that retention removed come back as long as their files are there.
     #[arg(long)]
     pub rebuild: bool,
-    /// Bring back the days that retention removed, as long as their files are there (`compactor.retention_delete_delay`). Correct the setting or the clock
-    /// before the next start, or they are removed again.
+    /// Bring back what retention removed, as long as its files are there (`compactor.retention_delete_delay`). Correct the setting or the clock
+    /// before the next start, or it is removed again.
     #[arg(long, conflicts_with = "rebuild")]
     pub undelete: bool,
 }
@@ -638,7 +654,7 @@ pub fn command() -> clap::Command {
         let is_of_clients = arg.is_global_set();
         arg.hide(is_of_clients)
     };
-    ["serve", "config", "fsck", "backup", "fmt"]
+    ["serve", "config", "fsck", "backup", "retention", "verify", "fmt"]
         .into_iter()
         .fold(command, |command, name| command.mut_subcommand(name, |sub| sub.mut_args(hide)))
 }

@@ -10,6 +10,7 @@ use http::Method;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use serde_json::Value;
+use skald_deletes::Rewrite;
 
 const PATH: &str = "/loki/api/v1/delete";
 
@@ -20,6 +21,15 @@ struct Request {
     end_time: f64,
     query: String,
     status: String,
+    #[serde(default)]
+    held_by: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Receipt {
+    request: Option<Request>,
+    removed_entries: u64,
+    rewrites: Vec<Rewrite>,
 }
 
 /// Does what the command says.
@@ -30,6 +40,7 @@ pub fn run(client: &Client, command: &DeleteCommand, cli: &Cli, console: &mut Co
     match command {
         DeleteCommand::Create(args) => create(client, args, cli, console),
         DeleteCommand::List => list(client, cli, console),
+        DeleteCommand::Receipt { request_id } => receipt(client, request_id, cli, console),
         DeleteCommand::Cancel { request_id, force } => {
             let force = force.then(|| ("force", "true".to_owned()));
             let parameters: Vec<_> = [("request_id", request_id.clone())].into_iter().chain(force).collect();
@@ -61,14 +72,38 @@ fn list(client: &Client, cli: &Cli, console: &mut Console) -> Result<(), CliErro
     let requests: Vec<Request> = answer::read(found)?;
     console.data(&format!("Found {} delete requests\n\n", requests.len()))?;
     let zone = time::zone(cli.output.timezone);
-    requests.iter().try_for_each(|request| {
-        let Request { request_id, start_time, end_time, query, status } = request;
-        let (start, end) = (shown(*start_time, &zone), shown(*end_time, &zone));
-        console.data(&format!("Request ID: {request_id}\nQuery: {query}\nStart Time: {start}\nEnd Time: {end}\nStatus: {status}\n---\n"))
-    })
+    requests.iter().try_for_each(|request| console.data(&format!("Request ID: {}\n{}---\n", request.request_id, details(request, &zone))))
 }
 
-fn shown(seconds: f64, zone: &TimeZone) -> String {
+fn details(request: &Request, zone: &TimeZone) -> String {
+    let Request { start_time, end_time, query, status, held_by, .. } = request;
+    let (start, end) = (shown(*start_time, zone), shown(*end_time, zone));
+    let held = if held_by.is_empty() { String::new() } else { format!("Legal Holds: {}\n", held_by.join(", ")) };
+    format!("Query: {query}\nStart Time: {start}\nEnd Time: {end}\nStatus: {status}\n{held}")
+}
+
+fn receipt(client: &Client, id: &str, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
+    let found = client.get(&format!("{PATH}/receipt"), &[("request_id", id.to_owned())], console)?;
+    if cli.output.output == OutputMode::Jsonl {
+        return console.data(&format!("{found:#}\n"));
+    }
+    let Receipt { request, removed_entries, rewrites } = answer::read(found)?;
+    let zone = time::zone(cli.output.timezone);
+    let details = request.map_or_else(|| "Status: no longer in force\n".to_owned(), |request| details(&request, &zone));
+    console.data(&format!("Request ID: {id}\n{details}Entries Removed: {removed_entries}\n"))?;
+    for Rewrite { time, removed_entries, before, after, files_left } in &rewrites {
+        console.data(&format!("\n{time}  {removed_entries} removed{}\n", if after.is_empty() { ", nothing was left" } else { "" }))?;
+        for (side, object) in before.iter().map(|object| ("before", object)).chain(after.iter().map(|object| ("after", object))) {
+            let hash = object.sha256.map(String::from).unwrap_or_default();
+            let left = if files_left.contains(&object.name) { "  (file not deleted yet)" } else { "" };
+            console.data(&format!("  {side:6}  {hash}  {}{left}\n", object.name))?;
+        }
+    }
+    Ok(())
+}
+
+/// A time of the API, as people read it.
+pub fn shown(seconds: f64, zone: &TimeZone) -> String {
     let at = jiff::Timestamp::from_millisecond((seconds * 1000.0).round() as i64).unwrap_or_default();
     at.to_zoned(zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
 }

@@ -41,6 +41,9 @@ pub enum CliError {
     /// Rules are wrong, or cannot be understood.
     #[error("{0}")]
     Rules(String),
+    /// A command that reads a store directly failed.
+    #[error("{0}")]
+    Store(String),
     /// A live tail ended, or did not begin.
     #[error(transparent)]
     Tail(#[from] TailError),
@@ -98,7 +101,13 @@ impl CliError {
             Self::Request(error) | Self::Query { source: error, .. } => error.exit_code(),
             Self::Tail(error) => error.exit_code(),
             Self::GaveUp(_) => 3,
-            Self::Rules(_) | Self::BatchTooSmall { .. } | Self::Part { .. } | Self::Evaluation(_) | Self::Input(_) | Self::Output(_) => 1,
+            Self::Rules(_)
+            | Self::Store(_)
+            | Self::BatchTooSmall { .. }
+            | Self::Part { .. }
+            | Self::Evaluation(_)
+            | Self::Input(_)
+            | Self::Output(_) => 1,
         }
     }
 }

@@ -17,6 +17,7 @@ mod explain;
 mod fields;
 mod format;
 mod highlight;
+mod hold;
 mod lines;
 mod local;
 mod lookup;
@@ -25,14 +26,17 @@ mod parallel;
 mod progress;
 mod push;
 mod query;
+mod retention;
 mod rules;
 mod samples;
 mod settings;
 mod size;
 mod statistics;
 mod status;
+mod stored;
 mod tail;
 mod time;
+mod verify;
 mod volume;
 
 #[cfg(test)]
@@ -82,6 +86,9 @@ fn execute(cli: &Cli, ask: &Ask, console: &mut Console) -> Result<u8, CliError> 
         Ask::DetectedFields(args) => fields::run(&client, args, cli, console)?,
         Ask::Delete { command } => delete::run(&client, command, cli, console)?,
         Ask::Rules { command } => rules::run(&client, command, console)?,
+        Ask::Hold { command } => hold::run(&client, command, cli, console)?,
+        Ask::Retention(args) => return retention::run(args, console),
+        Ask::Verify(args) => return verify::run(args, &cli.connection.org_id, console),
         Ask::Status => return status::run(&client, cli, console),
         Ask::Fmt => format::run(console)?,
     }

@@ -4,6 +4,8 @@ mod cache;
 mod objects;
 mod wal;
 
+pub(crate) use objects::{connect, open_catalog};
+
 use crate::cli::args::FsckArgs;
 use cache::check_cache;
 use objects::{Store, Totals};

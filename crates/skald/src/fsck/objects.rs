@@ -5,7 +5,7 @@ use skald_block::verify_object;
 use skald_compactor::{Inspector, Rebuilt};
 use skald_config::{S3Config, S3Url};
 use skald_model::DiskId;
-use skald_model::seam::Disk;
+use skald_model::seam::{Disk, Seams};
 use skald_runtime::{CrossbeamPool, Metrics, OsRandom, StdDisk, SystemClock, TokioSpawner, chain};
 use skald_store::owner::{Owner, Waiting};
 use skald_store::s3::{self, S3Store};
@@ -44,34 +44,21 @@ impl Store {
     pub(super) async fn of_bucket(url: &S3Url, config: &S3Config, disk_id: DiskId) -> Result<Self, Failure> {
         let metrics = Metrics::new("skald");
         let seams = skald_runtime::seams(1, &metrics)?;
-        let parts = s3::Parts {
-            url: url.clone(),
-            config: config.clone(),
-            credentials: s3::Credentials::Found,
-            clock: seams.clock.clone(),
-            spawner: seams.spawner.clone(),
-            metrics: metrics.register(s3::Metrics::register),
-        };
-        let bucket: Arc<dyn ObjectStore> = Arc::new(S3Store::connect(parts).await?);
+        let (bucket, store) = connect(url, config, &seams, &metrics).await?;
         let wait = |waiting: &Waiting| say(&waiting.to_string());
-        let owner = Owner::take(bucket.clone(), disk_id, "skald fsck", &seams, wait).await?;
+        let owner = Owner::take(bucket, disk_id, "skald fsck", &seams, wait).await?;
         owner.keep(|lost| {
             say(&format!("bad: {lost}"));
             std::process::exit(1);
         });
-        let of_store = metrics.register(resilient::Metrics::register);
-        let settings = resilient::Settings::for_requests(config.request_timeout, s3::SINGLE_PUT_MAX as u64);
-        let store = Resilient::new(bucket, settings, seams.clock.clone(), seams.random.clone(), of_store);
-        Self::inspect(Arc::new(store), disk_id, Held::Bucket(owner), &metrics).await
+        Self::inspect(store, disk_id, Held::Bucket(owner), &metrics).await
     }
 
     async fn inspect(store: Arc<dyn ObjectStore>, disk_id: DiskId, held: Held, metrics: &Metrics) -> Result<Self, Failure> {
-        let sizes = CacheSizes { footers: CACHE_BYTES, pages: CACHE_BYTES, indexes: CACHE_BYTES };
-        let of_catalog = metrics.register(|registry| skald_store::Metrics::register(registry, sizes));
-        let catalog = Catalog::open(store.clone(), Arc::new(SystemClock::new()), sizes, of_catalog).await?;
+        let catalog = open_catalog(store.clone(), metrics).await?;
         let publisher = Publisher { disk: disk_id, random: Arc::new(OsRandom::new()?) };
         let pool = Arc::new(CrossbeamPool::new(1, metrics)?);
-        Ok(Store { inspector: Inspector { store, catalog, publisher, pool }, held })
+        Ok(Store { inspector: Inspector { store, catalog, publisher, pool, clock: Arc::new(SystemClock::new()) }, held })
     }
 
     /// Lets others use it.
@@ -132,6 +119,35 @@ impl Store {
         }
         totals
     }
+}
+
+/// A bucket: as it is, and with retries.
+pub(crate) async fn connect(
+    url: &S3Url,
+    config: &S3Config,
+    seams: &Seams,
+    metrics: &Metrics,
+) -> Result<(Arc<dyn ObjectStore>, Arc<dyn ObjectStore>), Failure> {
+    let parts = s3::Parts {
+        url: url.clone(),
+        config: config.clone(),
+        credentials: s3::Credentials::Found,
+        clock: seams.clock.clone(),
+        spawner: seams.spawner.clone(),
+        metrics: metrics.register(s3::Metrics::register),
+    };
+    let bucket: Arc<dyn ObjectStore> = Arc::new(S3Store::connect(parts).await?);
+    let of_store = metrics.register(resilient::Metrics::register);
+    let settings = resilient::Settings::for_requests(config.request_timeout, s3::SINGLE_PUT_MAX as u64);
+    let store = Resilient::new(bucket.clone(), settings, seams.clock.clone(), seams.random.clone(), of_store);
+    Ok((bucket, Arc::new(store)))
+}
+
+/// Lists a whole store.
+pub(crate) async fn open_catalog(store: Arc<dyn ObjectStore>, metrics: &Metrics) -> Result<Catalog, Failure> {
+    let sizes = CacheSizes { footers: CACHE_BYTES, pages: CACHE_BYTES, indexes: CACHE_BYTES };
+    let of_catalog = metrics.register(|registry| skald_store::Metrics::register(registry, sizes));
+    Ok(Catalog::open(store, Arc::new(SystemClock::new()), sizes, of_catalog).await?)
 }
 
 /// What was rebuilt, in all.

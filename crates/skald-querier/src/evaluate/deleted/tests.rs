@@ -4,14 +4,18 @@ use crate::testing::{World, tenant};
 use crate::{Answer, AnswerData};
 use futures::executor::block_on;
 use skald_config::{Config, Limits};
-use skald_logql::exec::MetricResult;
-use skald_model::{TenantId, Timestamp};
+use skald_logql::exec::{MetricResult, Selector};
+use skald_model::{TenantId, TimeRange, Timestamp};
 use skald_testkit::{labels, rows};
 use std::time::Duration;
 
 fn ask(world: &World, tenants: &[&str], text: &str) -> Answer {
     let caller = world.querier.caller(tenants.iter().map(|id| tenant(id)).collect(), QueryTags::default());
-    let request = QueryRequest {
+    block_on(world.querier.query(&caller, request(text))).expect("it is answered")
+}
+
+fn request(text: &str) -> QueryRequest {
+    QueryRequest {
         text: text.to_owned(),
         start: Timestamp(0),
         end: Timestamp(100),
@@ -19,8 +23,7 @@ fn ask(world: &World, tenants: &[&str], text: &str) -> Answer {
         interval: Duration::ZERO,
         limit: 100,
         forward: true,
-    };
-    block_on(world.querier.query(&caller, request)).expect("it is answered")
+    }
 }
 
 fn lines(world: &World, tenants: &[&str], text: &str) -> Vec<String> {
@@ -100,4 +103,45 @@ fn where_it_cannot_be_read_what_is_deleted_the_answer_says_so_and_shows_nothing_
     world.damage_objects();
     let answer = ask(&world, &["t"], r#"sum(count_over_time({app="a"}[1h]))"#);
     assert!(!answer.warnings.is_empty());
+}
+
+/// The applications that label lists show between 0 and 100, and the entries that statistics count.
+fn surveyed(world: &World) -> (String, u64) {
+    let caller = || world.querier.caller(vec![tenant("t")], QueryTags::default());
+    let (all, range) = (Selector::parse(r#"{app=~".+"}"#).expect("a selector"), TimeRange::new(Timestamp(0), Timestamp(100)));
+    let (apps, _) = block_on(world.querier.label_values(&caller(), &all, "app", range)).expect("it is answered");
+    let (stats, _) =
+        block_on(world.querier.index_stats(&caller(), all.matchers().to_vec(), range.start, range.end)).expect("it is answered");
+    assert_eq!(stats.streams, apps.len() as u64);
+    (apps.into_iter().collect(), stats.entries)
+}
+
+#[test]
+fn a_stream_leaves_lists_and_statistics_once_all_of_it_is_deleted() {
+    for is_indexed in [false, true] {
+        let (world, owner) = (world(), tenant("t"));
+        if is_indexed {
+            world.index(&owner);
+        }
+        delete(&world, &tenant("u"), r#"{app="a"}"#, 0, 100);
+        delete(&world, &owner, r#"{app="b"} |= "nothing""#, 0, 100);
+        assert_eq!(surveyed(&world), ("ab".to_owned(), 10));
+        delete(&world, &owner, r#"{app="a"}"#, 1, 4);
+        assert_eq!(surveyed(&world), ("ab".to_owned(), 6), "one entry of it is left in memory");
+        delete(&world, &owner, r#"{app=~"a|b"}"#, 4, 7);
+        assert_eq!(surveyed(&world), ("b".to_owned(), 3));
+    }
+}
+
+#[test]
+fn a_request_of_a_later_version_fails_only_the_queries_that_it_concerns() {
+    let (world, later) = (world(), r#"{app="a"} | stage_of_tomorrow"#);
+    delete(&world, &tenant("u"), later, 0, 100);
+    delete(&world, &tenant("t"), later, 200, 300);
+    delete(&world, &tenant("t"), r#"{app="b"}"#, 0, 100);
+    assert_eq!((count(&world), surveyed(&world).1), (5.0, 5));
+    let caller = world.querier.caller(vec![tenant("u")], QueryTags::default());
+    let error = block_on(world.querier.query(&caller, request(r#"{app="a"}"#))).map(drop).expect_err("it might show deleted lines");
+    assert!(skald_runtime::chain(&error).contains("cannot parse the query of delete request"));
+    assert!(world.deletes.known().due(&tenant("t"), Timestamp::MAX).is_empty(), "a compactor must not skip it");
 }

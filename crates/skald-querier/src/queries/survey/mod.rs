@@ -7,6 +7,7 @@
 //! that their entries are missing, as those of log queries do.
 
 mod copies;
+mod deleted;
 pub(crate) mod detected_labels;
 pub(crate) mod index_stats;
 pub(crate) mod metadata;
@@ -27,6 +28,7 @@ use crate::sources::reader::Reader;
 use crate::sources::tables::{self, Choose, IndexedTable, Matched, Opened, StreamChoice, Tables};
 use crate::sources::tenants::View;
 use copies::OneCopy;
+use deleted::Deleted;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use skald_block::StreamTable;
@@ -135,12 +137,15 @@ impl Querier {
         }
         let by_tenant: Vec<(TenantId, Arc<[View]>)> = by_tenant.into_iter().map(|(tenant, views)| (tenant, views.into())).collect();
         let reader = self.reader(caller);
+        let in_force = self.deletes().in_force().await?;
+        in_force.check(caller.tenants(), range)?;
         let mut avoid = HashSet::new();
         let mut misses = Some(reader.catalog.misses());
         // Once more for each index that turns out not to answer: what came of it before cannot be told from the rest.
         'anew: loop {
             let mut asking = Asking::new(&reader, range, new());
             for (tenant, views) in &by_tenant {
+                asking.deleted = Deleted::new(in_force.of(tenant), range);
                 if let Some(index) = asking.ask(self.ingester(), tenant, views, &avoid).await? {
                     avoid.insert(index);
                     continue 'anew;
@@ -164,6 +169,8 @@ impl Querier {
 struct Asking<S> {
     reader: Reader,
     range: TimeRange,
+    /// Of the tenant that is being asked.
+    deleted: Deleted,
     survey: Option<S>,
     /// What the survey holds.
     held: Held,
@@ -177,7 +184,15 @@ type Cut = BTreeMap<usize, Vec<(u32, Labels)>>;
 impl<S: Survey> Asking<S> {
     fn new(reader: &Reader, range: TimeRange, survey: S) -> Self {
         let held = reader.work.budget().hold_nothing();
-        Asking { reader: reader.clone(), range, survey: Some(survey), held, warnings: Vec::new(), stats: QueryStats::default() }
+        Asking {
+            reader: reader.clone(),
+            range,
+            deleted: Deleted::new(&[], range),
+            survey: Some(survey),
+            held,
+            warnings: Vec::new(),
+            stats: QueryStats::default(),
+        }
     }
 
     /// Asks a tenant, all from one look at memory and store. Gives the name of an index that did not answer.
@@ -189,7 +204,10 @@ impl<S: Survey> Asking<S> {
         avoid: &HashSet<String>,
     ) -> Result<Option<String>, QueryError> {
         let selectors = views.iter().map(|view| view.selector().to_string()).collect();
-        let in_memory = memory::select(ingester, &self.reader, tenant, selectors, self.range, !S::COUNTS).await?;
+        let in_memory = match S::COUNTS {
+            true => memory::select(ingester, &self.reader, tenant, selectors, self.range, false).await?,
+            false => self.deleted.streams_in_memory(ingester, &self.reader, tenant, selectors).await?,
+        };
         let _store = self.reader.work.reads_store();
         let tables = Tables::look_up(&self.reader, tenant, self.range, &in_memory, avoid).await;
         self.warnings.extend(tables.warnings);
@@ -245,7 +263,7 @@ impl<S: Survey> Asking<S> {
 
     /// Counts what one ingester has in memory.
     async fn count_memory(&mut self, views: &Arc<[View]>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
-        let (views, work) = (views.clone(), self.reader.work.clone());
+        let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
         let sources = overlap::drop_duplicates(&self.reader, sources).await?;
         self.stats.add(&sources.stats);
@@ -253,12 +271,15 @@ impl<S: Survey> Asking<S> {
             for stream in &sources.streams {
                 work.check()?;
                 let of = Stream { view: &views[0], labels: &stream.labels, copy_of: Some(disk) };
+                let left = deleted.left_of(&stream.labels);
                 for run in &stream.runs {
                     if let Place::Memory(rows) = &run.place {
                         counted.memory_lines += run.keep.as_ref().map_or(rows.len(), Vec::len) as u64;
                         counted.memory_bytes += rows.line_bytes().len() as u64;
-                        let found = Found::Rows(rows, run.keep.as_deref());
-                        survey.add(&of, &found)?;
+                        let keep = left.rows(rows, run.keep.as_deref());
+                        if keep.as_ref().is_none_or(|keep| !keep.is_empty()) {
+                            survey.add(&of, &Found::Rows(rows, keep.as_deref()))?;
+                        }
                     }
                 }
             }
@@ -316,7 +337,7 @@ impl<S: Survey> Asking<S> {
     /// Lists names or values, where the dictionary of an index is enough: all of its streams have entries in the range, and none but live objects.
     async fn list(&mut self, table: &IndexedTable, chosen: &Chosen) -> Result<Listed, QueryError> {
         let listing = self.survey.as_ref().and_then(Survey::listing);
-        let is_inside = table.index.time_span().is_some_and(|(min, max)| self.range.covers(min, max));
+        let is_inside = table.index.time_span().is_some_and(|(min, max)| self.range.covers(min, max) && !self.deleted.reaches(min, max));
         let is_readable = !table.unreadable().contains(&true);
         let Some(listing) = listing.filter(|_| is_inside && is_readable && table.is_whole) else { return Ok(Listed::Nothing) };
         let (pool, selection) = (self.reader.pool.clone(), Some(chosen.selection.as_ref()));
@@ -340,7 +361,7 @@ impl<S: Survey> Asking<S> {
 
     /// Takes what is enough of streams of an index, and gives the others.
     async fn add_batch(&mut self, view: &View, table: &IndexedTable, batch: IndexBatch) -> Result<Cut, QueryError> {
-        let (view, range) = (view.clone(), self.range);
+        let (view, deleted) = (view.clone(), self.deleted.clone());
         let (is_asked, unreadable): (Vec<bool>, _) = (table.objects.iter().map(Option::is_some).collect(), table.unreadable());
         let disks: Vec<Option<DiskId>> = table.objects.iter().map(|object| object.as_ref()?.name.disk()).collect();
         let cut = Arc::new(Mutex::new(Cut::new()));
@@ -349,7 +370,8 @@ impl<S: Survey> Asking<S> {
             let mut cut = of_job.lock();
             for IndexedStream { labels, references } in &batch.streams {
                 let of = Stream { view: &view, labels, copy_of: None };
-                let in_range = |one: &&Reference| is_asked[one.object as usize] && range.overlaps(one.min_time, one.max_time);
+                let left = deleted.left_of(labels);
+                let in_range = |one: &&Reference| is_asked[one.object as usize] && left.overlaps(one.min_time, one.max_time);
                 let found = references.iter().filter(in_range);
                 let found = found.inspect(|one| {
                     if unreadable[one.object as usize] {
@@ -357,7 +379,7 @@ impl<S: Survey> Asking<S> {
                     }
                 });
                 let (enough, closer): (Vec<&Reference>, Vec<&Reference>) =
-                    found.partition(|one| survey.is_enough(one.min_time, one.max_time));
+                    found.partition(|one| survey.is_enough(one.min_time, one.max_time) && left.is_uncut(one.min_time, one.max_time));
                 if !S::COUNTS && !enough.is_empty() {
                     survey.add(&of, &Found::Some)?;
                     continue;
@@ -393,23 +415,24 @@ impl<S: Survey> Asking<S> {
 
     /// What the directory of an object says of streams.
     async fn add_runs(&mut self, views: &Arc<[View]>, matched: Matched) -> Result<(), QueryError> {
-        let (views, range, work) = (views.clone(), self.range, self.reader.work.clone());
+        let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
         let add = move |survey: &mut S, counted: &mut QueryStats| {
             let mut pieces = Vec::new();
             for (at, (stream, labels)) in matched.streams.iter().enumerate() {
                 if at % STREAMS_UNCHECKED == 0 {
                     work.check()?;
                 }
+                let left = deleted.left_of(labels);
                 let mut runs = matched.open.footer.runs_of(*stream).map(|(_, run)| run);
                 let of = Stream { view: &views[0], labels, copy_of: matched.open.object.name.disk() };
                 if !S::COUNTS {
-                    if runs.any(|run| range.overlaps(run.min_time, run.max_time)) {
+                    if runs.any(|run| left.overlaps(run.min_time, run.max_time)) {
                         survey.add(&of, &Found::Some)?;
                     }
                     continue;
                 }
                 pieces.clear();
-                pieces.extend(runs.filter(|run| range.overlaps(run.min_time, run.max_time)).map(Piece::of_run));
+                pieces.extend(runs.filter(|run| left.overlaps(run.min_time, run.max_time)).map(Piece::of_run));
                 if !pieces.is_empty() {
                     count_pieces(counted, &pieces);
                     survey.add(&of, &Found::Pieces(&pieces))?;

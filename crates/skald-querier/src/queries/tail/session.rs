@@ -140,7 +140,11 @@ impl Pump {
 
     async fn take(&mut self, batch: TailBatch, outbox: &Outbox) -> Result<(), QueryError> {
         let (now, renderer) = (self.clock.monotonic(), self.renderer.clone());
-        let deletions = self.deletes.in_force().await?.of(&self.tenant).to_vec();
+        let in_force = self.deletes.in_force().await?;
+        for (min, max) in batch.rows.iter().filter_map(|stream| stream.rows.time_span()) {
+            in_force.check(std::slice::from_ref(&self.tenant), crate::queries::survey::both_inside(min, max))?;
+        }
+        let deletions = in_force.of(&self.tenant).to_vec();
         let entries =
             run_on_pool(self.pool.as_ref(), move || renderer.render(&batch.rows, &deletions)).await.map_err(|_| QueryError::Stopped)?;
         entries.into_iter().for_each(|entry| self.merger.offer(entry, now));

@@ -7,6 +7,7 @@ fn full() -> Manifest {
     let joined = format!("{}+0000000009-1-default~2", incoming(5).trim_end_matches("-default"));
     let rows = RowSummary { count: 10, min_time: Timestamp(20), max_time: Timestamp(30) };
     let content = Content {
+        changes: Vec::new(),
         objects: named(&[incoming(1), merged(2)]),
         index: named(&[index(3)]),
         absorbed: vec![incoming(4), joined, merged(5)],

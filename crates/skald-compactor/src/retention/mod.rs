@@ -1,0 +1,62 @@
+//! Removing what is too old, or too much.
+
+pub(crate) mod periods;
+mod plan;
+
+pub use plan::{Action, Planner, PreviewError, Rule, Verdict};
+
+use crate::Compactor;
+use skald_deletes::DeletesError;
+use skald_runtime::chain;
+use skald_store::TableId;
+use tracing::{info, warn};
+
+impl Compactor {
+    /// Removes what is due at this moment, by retention and by delete requests.
+    pub async fn apply_retention(&self) {
+        if let Err(error) = self.remove_due().await {
+            self.metrics.retention_failures.inc();
+            warn!(error = chain(&error), "cannot read the legal holds, so nothing is removed for now");
+        }
+        if let Err(error) = self.catalog.sweep().await {
+            self.metrics.retention_failures.inc();
+            warn!(error = chain(&error), "cannot delete what is no longer live, trying again later");
+        }
+    }
+
+    async fn remove_due(&self) -> Result<(), DeletesError> {
+        let in_force = self.deletes.read().await?;
+        let planner = Planner { catalog: &self.catalog, limits: self.limits.as_ref(), config: &self.config, in_force: &in_force };
+        let newest = planner.tables().last().map(|table| table.day.range().end);
+        let now = self.clock.now(&self.seams, newest).await;
+        let (held, due): (Vec<_>, Vec<_>) = planner.days(now).await.into_iter().partition(|day| matches!(day.action, Action::Keep(_)));
+        if self.metrics.held_days.set(held.len() as i64) != held.len() as i64 {
+            info!(days = held.len(), "legal holds keep days that retention would remove");
+        }
+        for Verdict { table, rule, .. } in due {
+            // A hold may have come since the plan was made.
+            if self.deletes.read().await?.holds(&table.tenant, table.day.range()).is_empty() {
+                self.remove(&table, &rule).await;
+            }
+        }
+        self.clean_objects(now).await;
+        Ok(())
+    }
+
+    async fn remove(&self, table: &TableId, rule: &Rule) {
+        let (TableId { tenant, day }, reason) = (table, rule.reason());
+        match self.catalog.remove_day(tenant, *day, &self.publisher).await {
+            // Another process removed it.
+            Ok(0) => {}
+            Ok(bytes) => {
+                self.metrics.removed(reason, bytes);
+                info!(%tenant, %day, bytes, reason, %rule, "removed a day of data objects");
+                self.record(table).await;
+            }
+            Err(error) => {
+                self.metrics.retention_failures.inc();
+                warn!(%tenant, %day, error = chain(&error), "cannot remove a day of data objects, trying again later");
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Keeping the hash chains up to date.
+
+use crate::Compactor;
+use skald_model::ErrorKind;
+use skald_runtime::chain;
+use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Step, hash_object};
+use skald_store::{Merge, TableId};
+use std::time::Duration;
+use tracing::{error, warn};
+
+impl Compactor {
+    /// Hashes the stored objects that no chain has yet, the newest tables first, until none is left or `time` is over.
+    pub async fn seal_objects(&self, time: Duration) {
+        let started = self.seams.clock.monotonic();
+        let is_late = || self.seams.clock.monotonic().saturating_sub(started) >= time;
+        self.sealed.lock().retain(|id, revision| self.catalog.revision(id) == Some(*revision));
+        let mut tables = self.catalog.all_tables();
+        tables.retain(|id| !self.sealed.lock().contains_key(id));
+        tables.sort_by_key(|id| std::cmp::Reverse(id.day));
+        for id in tables {
+            let Some(revision) = self.catalog.revision(&id).filter(|_| !is_late()) else { continue };
+            match self.seal_table(&id, &is_late).await {
+                Ok(is_whole) => self.sealed.lock().extend(is_whole.then_some((id, revision))),
+                Err(error) => self.note_chain_failure(&id, &error),
+            }
+        }
+    }
+
+    /// Whether all of it is sealed.
+    async fn seal_table(&self, id: &TableId, is_late: &impl Fn() -> bool) -> Result<bool, ChainError> {
+        let Some(table) = self.catalog.table(id).await.filter(|table| table.problem.is_none()) else { return Ok(false) };
+        let (history, store) = (self.catalog.record(id).await?, self.catalog.store().as_ref());
+        let mut sealed = Vec::new();
+        for object in &table.objects {
+            if !self.catalog.is_stored(object) || history.hash_of(&object.path).is_some() || is_late() {
+                continue;
+            }
+            match hash_object(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
+                Ok(hash) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
+                // Gone or cut short, which queries and `skald verify` report.
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if !sealed.is_empty() {
+            let (objects, step) = (sealed.len() as u64, Step::new(Reason::Seal, Vec::new(), sealed));
+            hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
+            self.metrics.sealed_objects.inc_by(objects);
+        }
+        Ok(!is_late())
+    }
+
+    /// Appends what the table's manifest carries to its chain. A failure stops no other work, since manifests carry their changes on: a damaged chain gives an
+    /// empty history, and a store that is away gives none.
+    pub(crate) async fn record(&self, id: &TableId) -> Option<History> {
+        match self.catalog.record(id).await {
+            Ok(history) => Some(history),
+            Err(error) => {
+                self.note_chain_failure(id, &error);
+                (error.kind() == ErrorKind::Corrupt).then(History::default)
+            }
+        }
+    }
+
+    /// Compares the sources of merges with their recorded hashes. One that differs is hashed again from the store, since only the cached copy may be
+    /// damaged. If it still differs, the step records that for good.
+    pub(crate) async fn check_sources(&self, id: &TableId, merges: &[Merge]) -> Result<(), ChainError> {
+        let history = self.record(id).await.unwrap_or_default();
+        for Merge { sources, step, .. } in merges {
+            for (source, read) in sources.iter().zip(&step.removed) {
+                let Some(recorded) = history.hash_of(&source.path).filter(|recorded| read.sha256.is_some_and(|read| read != *recorded))
+                else {
+                    continue;
+                };
+                let found = hash_object(self.catalog.store().as_ref(), &source.path, source.size, self.seams.cpu.as_ref()).await?;
+                if found == recorded {
+                    self.catalog.store().forget_copy(&source.path).await;
+                    return Err(ChainError::Misread(source.path.clone()));
+                }
+                self.metrics.chain_failures.inc();
+                error!(object = source.path, %recorded, %found, "a data object was altered after it was sealed");
+            }
+        }
+        Ok(())
+    }
+
+    fn note_chain_failure(&self, id: &TableId, error: &ChainError) {
+        self.metrics.chain_failures.inc();
+        warn!(table = %id, error = chain(error), "cannot extend the hash chain, trying again later");
+    }
+}

@@ -1,0 +1,47 @@
+//! `/loki/api/v1/holds`. Holds work whatever the tenant's `deletion_mode` is, since they stop retention too.
+
+use super::{Api, Refused, called, json_answer, seconds, time};
+use crate::Hold;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use http::StatusCode;
+use serde_json::{Value, json};
+use skald_model::{TimeRange, Timestamp};
+
+const REASON_BYTES_MAX: usize = 1024;
+
+pub(super) async fn create(State(api): State<Api>, request: Request) -> Result<Response, Refused> {
+    let (tenant, params) = called(request)?;
+    let get = |name: &str| params.get(name).map_or("", String::as_str);
+    let start = time(get("start"), "start")?.ok_or_else(|| Refused::Invalid("start time not set".to_owned()))?;
+    let range = TimeRange::new(start, time(get("end"), "end")?.unwrap_or(Timestamp::MAX));
+    if range.is_empty() {
+        return Err(Refused::Invalid("the start of a hold must be before its end".to_owned()));
+    }
+    let reason = get("reason").trim();
+    if reason.is_empty() || reason.len() > REASON_BYTES_MAX || reason.contains(char::is_control) {
+        return Err(Refused::Invalid(format!("a hold needs a reason: one line of at most {REASON_BYTES_MAX} bytes")));
+    }
+    Ok(json_answer(&shown(&api.deletes.hold(&tenant, range, reason).await?)))
+}
+
+pub(super) async fn list(State(api): State<Api>, request: Request) -> Result<Response, Refused> {
+    let (tenant, _) = called(request)?;
+    Ok(json_answer(&api.deletes.in_force().await?.holds(&tenant, TimeRange::ALL).iter().map(shown).collect()))
+}
+
+pub(super) async fn release(State(api): State<Api>, request: Request) -> Result<StatusCode, Refused> {
+    let (tenant, params) = called(request)?;
+    api.deletes.release(&tenant, params.get("hold_id").map_or("", String::as_str)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn shown(hold: &Hold) -> Value {
+    json!({
+        "hold_id": hold.id,
+        "start_time": seconds(hold.start),
+        "end_time": (hold.end < Timestamp::MAX).then(|| seconds(hold.end)),
+        "reason": hold.reason,
+        "created_at": seconds(hold.created),
+    })
+}

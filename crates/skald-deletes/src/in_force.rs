@@ -1,0 +1,63 @@
+//! A book, ready to be applied.
+
+use crate::{Book, DeletesError, Deletion, Hold, Request};
+use skald_model::{TenantId, TimeRange, Timestamp};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tracing::error;
+
+/// What is deleted, and what is held, at one moment.
+#[derive(Debug, Default)]
+pub struct InForce {
+    pub book: Book,
+    by_tenant: HashMap<TenantId, Vec<Arc<Deletion>>>,
+    /// Requests whose query only a later version understands.
+    unknown: Vec<Request>,
+}
+
+impl InForce {
+    /// Compiles the requests that `before` does not have.
+    pub(crate) fn new(book: Book, before: &InForce) -> Self {
+        let known: HashMap<u64, &Arc<Deletion>> = before.by_tenant.values().flatten().map(|deletion| (deletion.number, deletion)).collect();
+        let (mut by_tenant, mut unknown) = (HashMap::<TenantId, Vec<Arc<Deletion>>>::new(), Vec::new());
+        for request in &book.requests {
+            match known.get(&request.number).map_or_else(|| Deletion::new(request).map(Arc::new), |known| Ok((*known).clone())) {
+                Ok(deletion) => by_tenant.entry(request.tenant.clone()).or_default().push(deletion),
+                Err(_) => {
+                    error!(tenant = %request.tenant, id = request.id, "cannot parse a delete request, the tenant's queries over its time fail");
+                    unknown.push(request.clone());
+                }
+            }
+        }
+        InForce { book, by_tenant, unknown }
+    }
+
+    /// What a tenant deleted, in the order of the requests. Readers call [`InForce::check`] first.
+    pub fn of(&self, tenant: &TenantId) -> &[Arc<Deletion>] {
+        self.by_tenant.get(tenant).map_or(&[], Vec::as_slice)
+    }
+
+    /// # Errors
+    /// When one of the tenants deleted something in `range`, and this version cannot tell what.
+    pub fn check(&self, tenants: &[TenantId], range: TimeRange) -> Result<(), DeletesError> {
+        let unknown = self.unknown.iter().find(|request| tenants.contains(&request.tenant) && range.overlaps(request.start, request.end));
+        unknown.map_or(Ok(()), |request| Err(DeletesError::Query(request.id.clone())))
+    }
+
+    /// A tenant's requests.
+    pub fn requests(&self, tenant: &TenantId) -> impl Iterator<Item = &Request> {
+        self.book.requests.iter().filter(move |request| request.tenant == *tenant)
+    }
+
+    /// What is to be taken out of a tenant's objects: the requests before the first that was made after `until`, or that cannot be parsed. Objects remember
+    /// the number up to which requests were applied, so none can be skipped.
+    pub fn due(&self, tenant: &TenantId, until: Timestamp) -> &[Arc<Deletion>] {
+        let due = self.requests(tenant).take_while(|request| request.created <= until && !self.unknown.contains(request));
+        &self.of(tenant)[..due.count()]
+    }
+
+    /// A tenant's holds that reach into a range.
+    pub fn holds(&self, tenant: &TenantId, range: TimeRange) -> Vec<Hold> {
+        self.book.holds.iter().filter(|hold| hold.tenant == *tenant && hold.reaches(range)).cloned().collect()
+    }
+}

@@ -1,0 +1,123 @@
+//! What verification finds when the files of a store are changed behind Skald's back.
+
+use crate::*;
+
+/// Three days, sealed: a merged object, and two flushed ones.
+fn sealed() -> (Server, Vec<String>) {
+    let server = Server::start(world(1));
+    server.store("a1 a25 a49");
+    server.store("a2");
+    assert_eq!(server.verify(TimeRange::ALL, &[]).values().map(|day| day.unsealed).sum::<usize>(), 4);
+    server.settle();
+    assert!(server.verify(TimeRange::ALL, &[]).values().all(|day| (day.objects, day.unsealed, day.findings.len()) == (1, 0, 0)));
+    let live = server.live();
+    (server, live)
+}
+
+/// Puts a sound object with another line in the place of one of the second day.
+fn replace(server: Server, name: &str) -> Server {
+    let other = Server::start(world(1));
+    other.store("a26");
+    server.run(server.files().put(name, other.read(&other.live()[0]))).expect("the disk works");
+    server.restart(|_| {})
+}
+
+#[test]
+fn an_altered_object_is_named_and_neither_rebuild_nor_merge_hides_it() {
+    let (server, live) = sealed();
+    let server = replace(server, &live[1]).fsck(false);
+    server.compact_after(1);
+    assert!(matches!(&server.findings()[..], [Finding::Altered { name, .. }] if *name == live[1]));
+    for (from, to) in [(0, 24), (48, 49)] {
+        let days = server.verify(TimeRange::new(at(from), at(to)), &[]);
+        assert_eq!(days.values().map(|day| day.findings.len()).collect::<Vec<_>>(), [0]);
+    }
+    server.store("a27");
+    server.settle();
+    assert_eq!(server.findings(), [Finding::WasAltered(live[1].clone())]);
+}
+
+#[test]
+fn lost_objects_are_named_also_after_a_rebuild() {
+    let (server, live) = sealed();
+    server.remove(&live);
+    let want: Vec<Finding> = live.into_iter().map(Finding::Lost).collect();
+    assert_eq!(server.findings(), want);
+    assert_eq!(server.fsck(false).findings(), want);
+}
+
+#[test]
+fn a_lost_manifest_shows_and_a_rebuild_repairs_it() {
+    let (server, live) = sealed();
+    let heads = server.heads();
+    server.remove(&server.names("t/2026-01-15/manifest/"));
+    assert_eq!(server.findings(), [Finding::Hidden(live[0].clone())]);
+    let server = server.fsck(false);
+    assert_eq!((server.findings(), server.heads()), (vec![], heads));
+}
+
+#[test]
+fn a_deleted_object_that_is_put_back_is_named() {
+    let (server, live) = sealed();
+    let bytes = server.read(&live[1]);
+    server.delete(ALL, 24, 30);
+    server.settle();
+    server.run(server.files().put(&live[1], bytes)).expect("the disk works");
+    assert_eq!(server.findings(), [Finding::Returned(live[1].clone())]);
+}
+
+#[test]
+fn a_day_that_is_lost_with_its_chain_is_missed_by_a_later_one() {
+    let (server, _) = sealed();
+    server.remove(&[server.names("t/2026-01-16/"), server.names("~chain/t/2026-01-16/")].concat());
+    let days = server.verify(TimeRange::new(at(24), at(48)), &[]);
+    assert!(matches!(days[&Day::of(at(24))].findings[..], [Finding::Rewritten { .. }]));
+}
+
+#[test]
+fn a_chain_that_was_made_anew_shows_only_against_an_anchor() {
+    let (server, live) = sealed();
+    let anchors = server.heads();
+    server.remove(&server.names("~chain/"));
+    let server = replace(server, &live[1]);
+    server.compact_after(1);
+    assert_eq!(server.findings(), []);
+    assert!(matches!(server.verify(TimeRange::ALL, &anchors)[&Day::of(at(24))].findings[..], [Finding::Rewritten { .. }]));
+}
+
+#[test]
+fn a_damaged_chain_stops_no_delete_and_misses_nothing_once_it_is_restored() {
+    let (server, _) = sealed();
+    let name = server.names("~chain/t/2026-01-15/").remove(0);
+    let bytes = server.read(&name);
+    server.run(server.files().put(&name, bytes.slice(..bytes.len() - 5))).expect("the disk works");
+    server.delete(ALL, 0, 1);
+    server.settle();
+    server.store("a3");
+    server.settle();
+    assert_eq!(server.stored(), "a2 a3 a25 a49");
+    assert!(matches!(server.findings()[..], [Finding::Damaged(_)]));
+    server.run(server.files().put(&name, bytes)).expect("the disk works");
+    assert_eq!((server.findings(), server.verify(TimeRange::ALL, &[])[&Day::of(at(0))].deleted), (vec![], 1));
+}
+
+#[test]
+fn merged_data_deletes_holds_and_the_chain_move_into_a_bucket() {
+    for step in 0.. {
+        let (server, _) = sealed();
+        server.delete(ALL, 0, 1);
+        let (hold, heads, mut is_whole) = (server.hold(2, 3), server.heads(), false);
+        let server = server.restart(|world| {
+            let bucket = add_bucket(world);
+            world.disk.kill();
+            bucket.inject(skald_store::Fault::LoseAnswer.once().after(step));
+            is_whole = world.start().is_ok();
+            bucket.clear();
+        });
+        assert_eq!((server.shown(), server.findings(), server.heads()), ("a2 a25 a49".into(), vec![], heads), "step {step}");
+        server.release(&hold);
+        if is_whole {
+            break;
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Bringing the hash chain of a table up to date.
+
+use super::slot::{Listed, ManifestState, Slot};
+use super::{Catalog, Publisher};
+use crate::TableId;
+use crate::hash_chain::{self, ChainError, Change, History, Step};
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+impl Catalog {
+    /// Appends the changes that the newest manifest carries to the table's chain, and gives what the chain says then.
+    ///
+    /// # Errors
+    /// See [`ChainError`]. The next manifest carries the changes on.
+    pub async fn record(&self, id: &TableId) -> Result<History, ChainError> {
+        self.read_manifest(id).await;
+        let carried = self.with_slot(id, Slot::carried).unwrap_or_default();
+        let chain = hash_chain::append(self.store.as_ref(), id, &carried).await?;
+        self.change_slot(id, |slot| {
+            if let ManifestState::Known(current) = &mut slot.manifest {
+                current.changes.retain(|change| carried.iter().all(|recorded| recorded.id != change.id));
+            }
+        });
+        Ok(History::of(&chain, &[]))
+    }
+
+    /// A number that changes when a table gets a manifest or a stored object. Reads nothing, and is `None` until the table has been listed.
+    pub fn revision(&self, id: &TableId) -> Option<u64> {
+        self.with_slot(id, |slot| {
+            let stored = slot.table.objects.iter().filter(|object| self.is_stored(object)).map(|object| &object.path);
+            let files: BTreeSet<&String> = stored.chain(&slot.files.others).collect();
+            (slot.listed != Listed::Never).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one((slot.files.newest(), files)))
+        })?
+    }
+
+    /// What a manifest carries that takes these steps.
+    pub(super) fn changes_with(&self, mut carried: Vec<Change>, steps: Vec<Step>, by: &Publisher) -> Vec<Change> {
+        if !steps.is_empty() {
+            carried.push(Change::new(steps, self.clock.now(), by.random.as_ref()));
+        }
+        carried
+    }
+}
+
+impl Slot {
+    /// The changes of the newest manifest that may not be in the chain yet.
+    pub(super) fn carried(&self) -> Vec<Change> {
+        match &self.manifest {
+            ManifestState::Known(current) => current.changes.clone(),
+            ManifestState::Unread(_) | ManifestState::Failed(_) => Vec::new(),
+        }
+    }
+}

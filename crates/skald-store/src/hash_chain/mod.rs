@@ -1,0 +1,19 @@
+//! The hash chain: which data objects a tenant's day has had, their SHA-256, and why each one left.
+//!
+//! A manifest is the commit point of a merge, a delete or a removal, so it carries the [`Change`] that it makes. The change is appended to the day's [`Chain`]
+//! afterwards, by its publisher or by whoever comes next, and successor manifests carry it until then. Flushed objects are *sealed*: hashed and appended without
+//! a manifest. Each day names a link of the day before it, which joins the days of a tenant.
+
+mod change;
+mod history;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod text;
+mod verify;
+
+pub use change::{Change, Hash, ObjectRecord, Reason, Step};
+pub use history::{History, Known};
+pub use stored::{ChainError, FOLDER, Snapshot, append, days, folder, hash_object, read};
+pub use text::{Chain, ChainDamage, Head};
+pub use verify::{DayReport, Finding, verify};

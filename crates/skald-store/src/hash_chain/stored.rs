@@ -1,0 +1,172 @@
+//! Reading and extending the chains in a store.
+
+use super::{Chain, ChainDamage, Change, Hash, Head, History};
+use crate::manifest::{LoadError, TableFiles, load_table};
+use crate::{Numbered, NumberedError, ObjectStore, StoreError, TableId};
+use sha2::{Digest, Sha256};
+use skald_model::seam::{CpuPool, run_on_pool};
+use skald_model::{Day, ErrorKind, TenantId};
+use std::collections::BTreeSet;
+
+/// Where the chains stand in a store.
+pub const FOLDER: &str = "~chain/";
+/// How often a chain is read again that others extend meanwhile.
+const ATTEMPTS_MAX: usize = 10;
+/// Bytes of an object that are hashed at a time.
+const PIECE: u64 = 8 << 20;
+
+/// Why a chain was not read or extended.
+#[derive(Debug, thiserror::Error)]
+pub enum ChainError {
+    #[error(transparent)]
+    Document(#[from] NumberedError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Table(#[from] LoadError),
+    #[error("the hash chain in '{}' is damaged", folder(.0))]
+    Damaged(TableId, #[source] ChainDamage),
+    #[error("table '{0}' keeps changing")]
+    Busy(TableId),
+    #[error("what was read of '{0}' is not what the store has")]
+    Misread(String),
+    #[error("hashing was stopped")]
+    Stopped,
+}
+
+impl ChainError {
+    /// What the caller can do about it.
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Document(source) => source.kind(),
+            Self::Store(source) => source.kind(),
+            Self::Table(source) => source.kind(),
+            Self::Damaged(..) => ErrorKind::Corrupt,
+            Self::Busy(_) | Self::Misread(_) | Self::Stopped => ErrorKind::Unavailable,
+        }
+    }
+}
+
+/// A table and its chain at one instant.
+pub struct Snapshot {
+    pub files: TableFiles,
+    pub chain: Chain,
+    pub history: History,
+}
+
+impl Snapshot {
+    /// Safe beside running compactors: the chain is the same before and after the table is read.
+    ///
+    /// # Errors
+    /// When the store fails, or chain or manifest is damaged.
+    pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Self, ChainError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let chain = read(store, table).await?;
+            let files = load_table(store, table).await?;
+            if Numbered::new(store, &folder(table)).newest_number().await? == chain.length() {
+                let history = History::of(&chain, files.manifest.as_ref().map_or(&[], |manifest| &manifest.content.changes));
+                return Ok(Snapshot { files, chain, history });
+            }
+        }
+        Err(ChainError::Busy(table.clone()))
+    }
+}
+
+/// The folder of a table's chain.
+pub fn folder(table: &TableId) -> String {
+    format!("{FOLDER}{table}/")
+}
+
+/// The chain of a table; an empty one where there is none.
+///
+/// # Errors
+/// When the store fails, or the chain is damaged.
+pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, ChainError> {
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).newest().await? else { return Ok(Chain::new(table)) };
+    match Chain::parse(table, &bytes) {
+        Ok(chain) if chain.length() == named => Ok(chain),
+        Ok(chain) => Err(ChainError::Damaged(table.clone(), ChainDamage::Length { found: chain.length(), named })),
+        Err(damage) => Err(ChainError::Damaged(table.clone(), damage)),
+    }
+}
+
+/// Appends those of `changes` that the chain lacks, in their order, and gives the chain.
+///
+/// # Errors
+/// As for [`read`]. Some may be appended; calling again is safe.
+pub async fn append(store: &dyn ObjectStore, table: &TableId, changes: &[Change]) -> Result<Chain, ChainError> {
+    let chain = read(store, table).await?;
+    let Some(first) = changes.first().filter(|_| chain.head().is_none()) else { return extend(store, table, chain, changes, None).await };
+    // A new day names the one before it, and is named by the one after it: days begin in any order.
+    let days = days_in(store, &format!("{FOLDER}{}/", table.tenant)).await?;
+    let earlier = nearest(store, &table.tenant, days.range(..table.day).rev().copied().collect()).await?;
+    let chain = extend(store, table, chain, changes, earlier.and_then(|(_, earlier)| earlier.head())).await?;
+    if let Some((later, of_later)) = nearest(store, &table.tenant, days.into_iter().filter(|day| *day > table.day).collect()).await? {
+        extend(store, &later, of_later, &[Change { id: first.id.clone(), at: first.at, steps: Vec::new() }], chain.head()).await?;
+    }
+    Ok(chain)
+}
+
+async fn extend(
+    store: &dyn ObjectStore,
+    table: &TableId,
+    mut chain: Chain,
+    changes: &[Change],
+    earlier: Option<Head>,
+) -> Result<Chain, ChainError> {
+    let folder = folder(table);
+    let document = Numbered::new(store, &folder).keeping(1);
+    'anew: for _ in 0..ATTEMPTS_MAX {
+        // One link a put, so that racing writers compete for the same name.
+        for change in chain.lacks(changes) {
+            chain.push(change.clone(), earlier);
+            if !document.publish(chain.length(), chain.text().to_owned().into()).await? {
+                chain = read(store, table).await?;
+                continue 'anew;
+            }
+        }
+        return Ok(chain);
+    }
+    Err(ChainError::Busy(table.clone()))
+}
+
+/// The first of `days` that has a sound chain.
+async fn nearest(store: &dyn ObjectStore, tenant: &TenantId, days: Vec<Day>) -> Result<Option<(TableId, Chain)>, ChainError> {
+    for day in days {
+        let table = TableId { tenant: tenant.clone(), day };
+        match read(store, &table).await {
+            Err(ChainError::Damaged(..)) => {}
+            // Some servers list empty folders.
+            Ok(chain) if chain.head().is_none() => {}
+            chain => return Ok(Some((table, chain?))),
+        }
+    }
+    Ok(None)
+}
+
+/// The days of which a tenant has files or a chain.
+///
+/// # Errors
+/// When the store fails.
+pub async fn days(store: &dyn ObjectStore, tenant: &TenantId) -> Result<BTreeSet<Day>, ChainError> {
+    let mut days = days_in(store, &format!("{tenant}/")).await?;
+    days.extend(days_in(store, &format!("{FOLDER}{tenant}/")).await?);
+    Ok(days)
+}
+
+async fn days_in(store: &dyn ObjectStore, folder: &str) -> Result<BTreeSet<Day>, StoreError> {
+    Ok(store.folders(folder).await?.iter().filter_map(|day| day.parse().ok()).collect())
+}
+
+/// Hashes an object as the store has it, never a cached copy.
+///
+/// # Errors
+/// When the store does not give it.
+pub async fn hash_object(store: &dyn ObjectStore, name: &str, size: u64, pool: &dyn CpuPool) -> Result<Hash, ChainError> {
+    let mut hasher = Sha256::new();
+    for start in (0..size).step_by(PIECE as usize) {
+        let piece = store.get_uncached(name, start..size.min(start + PIECE)).await?;
+        hasher = run_on_pool(pool, move || hasher.chain_update(&piece)).await.map_err(|_| ChainError::Stopped)?;
+    }
+    Ok(Hash::finish(hasher))
+}
