@@ -98,7 +98,7 @@ BREAKS = [
         "!((BROKEN || disks.contains(&self.disk))",
     ),
     Break(
-        "the answer of another disk than the one that was asked does not count",
+        "an answer from the wrong disk does not count",
         "crates/skald-replicas/src/select.rs",
         "|covered| covered.disk != disk",
         "|covered| covered.disk != disk && !BROKEN",
@@ -110,7 +110,7 @@ BREAKS = [
         "if BROKEN || is_widely_saved(known, current, member.since) =>",
     ),
     Break(
-        "who hears of a newer ring reads it before an answer counts as complete",
+        "a querier that hears of a newer ring reads it before an answer counts as complete",
         "crates/skald-replicas/src/asking.rs",
         "if heard <= view.number || behind.is_some() {",
         "if heard <= view.number || behind.is_some() || BROKEN {",
@@ -122,7 +122,7 @@ BREAKS = [
         "(BROKEN || !self.is_contested) && self.can_lack",
     ),
     Break(
-        "a ring is put back once no newer one can be unheard of",
+        "a ring is restored only when no member can have a newer one",
         "crates/skald-ring/src/put_back.rs",
         "!lost.iter().all(is_heard)",
         "!(BROKEN || lost.iter().all(is_heard))",
@@ -134,13 +134,13 @@ BREAKS = [
         "(left, true) if left == 0 || BROKEN => self.membership.leave().await,",
     ),
     Break(
-        "what waits for its upload is read from its ingester",
+        "queued objects are read from their ingester",
         "crates/skald-store/src/catalog/reading.rs",
         "if live.contains(path.as_str()) || slot.absorbs(&path) {",
         "if live.contains(path.as_str()) || slot.absorbs(&path) || BROKEN {",
     ),
     Break(
-        "who may have an older listing of the bucket than ingesters tell of lists it again",
+        "a listing older than the ingesters' upload history is renewed",
         "crates/skald-store/src/catalog/reading.rs",
         "told.reaches_back.min(SERVES)",
         "if BROKEN { SERVES } else { told.reaches_back.min(SERVES) }",
@@ -158,13 +158,13 @@ BREAKS = [
         "|(_, digest)| BROKEN || digest == own",
     ),
     Break(
-        "of two compactors that change a table at once one fails",
+        "only one of two racing compactors publishes",
         "crates/skald-store/src/manifest/publish.rs",
         "let put = store.put_if_absent(&path, bytes).await;",
         "let put = if BROKEN { store.put(&path, bytes).await } else { store.put_if_absent(&path, bytes).await };",
     ),
     Break(
-        "who follows streams is told when too few ingesters can be followed",
+        "a tail reports when too few ingesters can be followed",
         "crates/skald-replicas/src/tail.rs",
         "if !self.view.is_complete(&silent) {",
         "if !self.view.is_complete(&silent) && !BROKEN {",
@@ -212,7 +212,7 @@ def noticed_by(program: Path, number: int, most: int) -> str:
     """Runs the scenarios with a rule broken, and then the simulation seed by seed."""
     if fails(program, SCENARIOS, number):
         return "a scenario"
-    return next((f"seed {seed}" for seed in range(most) if fails(program, SEEDED, number, seed)), f"none of {most} seeds")
+    return next((str(seed + 1) for seed in range(most) if fails(program, SEEDED, number, seed)), f"not within {most}")
 
 
 def main(arguments: list[str]) -> None:
@@ -221,7 +221,7 @@ def main(arguments: list[str]) -> None:
     wanted = arguments[1:] or [""]
     tried = [(number, rule.rule) for number, rule in enumerate(BREAKS) if any(word in rule.rule for word in wanted)]
     program = build()
-    print("| rule | noticed by |\n|---|---|", flush=True)
+    print("| rule | noticed by a scenario, or after so many seeds |\n|---|---|", flush=True)
     with ThreadPoolExecutor(os.cpu_count()) as threads:
         for (_, rule), noticed in zip(tried, threads.map(lambda one: noticed_by(program, one[0], most), tried), strict=True):
             print(f"| {rule} | {noticed} |", flush=True)
