@@ -246,7 +246,13 @@ fn a_fresh_machine_waits_for_the_owner_and_is_refused_while_it_lives() {
     first.restart();
     push(&first, "owned", "a", 100);
     wait_until_uploaded(&first);
-    let log = second.fails();
+    // Both wait for the owner's next heartbeat, up to 40 seconds, so they wait together.
+    let checker = skald(&proxy, "owned").variable("AWS_ENDPOINT_URL", &proxy.endpoint()).variable("AWS_REGION", "us-east-1");
+    let (log, refused) = std::thread::scope(|scope| {
+        let fsck = scope.spawn(|| checker.fsck_with(&["--storage", "s3://logs/owned"]));
+        (second.fails(), fsck.join().unwrap())
+    });
+    assert!(refused.code == 1 && refused.stderr.contains("the object store is in use"), "{refused:?}");
     assert!(log.contains("the object store is in use:") && log.contains("owns it and is alive"), "{log}");
     assert_eq!(lines(&first, "owned", start).len(), 100);
 
@@ -440,11 +446,4 @@ fn indexes_and_manifests_in_the_bucket_are_built_anew() {
     assert!(made().len() >= 2, "{:?}", made());
     restart_cold_after_stop(&mut server);
     assert_eq!(lines(&server, "rebuilt", start), whole);
-
-    // A bucket that another process uses is left alone.
-    let mut other = skald(&proxy, "rebuilt").variable("AWS_ENDPOINT_URL", &proxy.endpoint()).variable("AWS_REGION", "us-east-1");
-    assert!(server.terminate().success());
-    other.restart();
-    let refused = server.fsck_with(&remote);
-    assert!(refused.code == 1 && refused.stderr.contains("the object store is in use"), "{refused:?}");
 }

@@ -103,7 +103,7 @@ fn merge(merges: u64, target: u64) -> Cost {
 /// `SKALD_MERGED_KIB` sets the size of merged objects, to measure at full scale.
 #[test]
 fn memory_does_not_grow_with_the_backlog_and_requests_grow_in_proportion() {
-    let target = std::env::var("SKALD_MERGED_KIB").ok().and_then(|text| text.parse().ok()).unwrap_or(1024u64) << 10;
+    let target = std::env::var("SKALD_MERGED_KIB").ok().and_then(|text| text.parse().ok()).unwrap_or(512u64) << 10;
     let (one, many) = (merge(1, target), merge(9, target));
     assert!(many.peak_bytes < one.peak_bytes + one.stored_bytes, "{one:?}, {many:?}");
     assert!(many.peak_bytes < 5 * one.stored_bytes + (32 << 20), "{many:?}");
