@@ -227,7 +227,8 @@ fn is_file(path: &Path) -> bool {
 fn free_ports() -> [u16; 4] {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let range = PORTS.end - PORTS.start;
-    let offset = (std::process::id() % u32::from(range)) as u16;
+    // Processes that start together have neighbouring ids, and must not pick overlapping ports.
+    let offset = (std::process::id().wrapping_mul(61) % u32::from(range)) as u16;
     let is_free = |port: &u16| [*port, *port + 10_000].iter().all(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
     let candidates = (0..range).map(|_| PORTS.start + (NEXT.fetch_add(1, Ordering::Relaxed) % range + offset) % range);
     let found: Vec<u16> = candidates.filter(is_free).take(4).collect();
