@@ -15,7 +15,6 @@ pub struct Question {
     pub path: String,
     /// Parameters in their order.
     pub params: Vec<(String, String)>,
-    /// Headers.
     pub headers: Vec<(String, String)>,
     /// Whether samples come in an order that counts.
     pub ordered: bool,
@@ -37,7 +36,6 @@ pub enum DifferentialError {
     Ask {
         /// What was asked.
         url: String,
-        /// Why.
         #[source]
         source: Box<ureq::Error>,
     },

@@ -108,7 +108,6 @@ impl Server {
         self.ports[0]
     }
 
-    /// Its gRPC port.
     pub fn grpc_port(&self) -> u16 {
         self.ports[1]
     }

@@ -36,7 +36,6 @@ pub enum Frame {
 pub struct Tailed {
     /// Nanoseconds since 1970.
     pub at: i64,
-    /// The line.
     pub line: String,
     /// The stream object.
     pub stream: Value,

@@ -30,13 +30,11 @@ const SLEEP_MAX: Duration = Duration::from_secs(60);
 
 /// What is done to the lines of the files of one scrape config.
 pub struct FileJob {
-    /// Its name.
     pub name: String,
     /// Its stages.
     pub pipeline: Pipeline,
     /// The same, as they were written.
     pub stages: Vec<StageConfig>,
-    /// Its targets.
     pub table: Arc<Mutex<TargetTable>>,
 }
 

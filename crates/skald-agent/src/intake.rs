@@ -34,7 +34,6 @@ pub struct NoRoom;
 /// How far a source has been read, in entries that were offered together with it or before.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PositionUpdate {
-    /// A file.
     File(FilePosition),
     /// A file that will not be read again.
     FileDone(FileId),

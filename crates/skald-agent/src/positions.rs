@@ -99,7 +99,6 @@ pub enum PositionsError {
         operation: &'static str,
         /// The file.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: io::Error,
     },
@@ -116,7 +115,6 @@ pub enum PositionsError {
     Newer {
         /// The file.
         path: PathBuf,
-        /// Its version.
         version: u32,
     },
 }

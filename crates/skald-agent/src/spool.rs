@@ -79,7 +79,6 @@ pub enum SpoolError {
     Io {
         /// Its directory.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: io::Error,
     },

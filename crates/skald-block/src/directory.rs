@@ -26,7 +26,6 @@ const RUN_BYTES_MIN: usize = 7;
 pub struct BlockEntry {
     /// Number in the object.
     pub number: u32,
-    /// Rows.
     pub rows: u32,
     /// Raw bytes of all lines.
     pub line_bytes: u32,
@@ -51,7 +50,6 @@ pub struct Run {
     pub stream: u32,
     /// First row in the block.
     pub first_row: u32,
-    /// Rows.
     pub rows: u32,
     /// Raw bytes of their lines.
     pub line_bytes: u32,
@@ -72,7 +70,6 @@ pub struct Run {
 pub struct FrameEntry {
     /// First row in the block.
     pub first_row: u32,
-    /// Rows.
     pub rows: u32,
     /// Where its bytes begin among the lines of the block; [`crate::Decoder::line_ends`] count from the block's first line.
     pub line_start: u32,

@@ -95,7 +95,6 @@ pub enum FormatError {
     UnknownField {
         /// Where the field stands.
         part: Part,
-        /// Its tag.
         tag: u64,
     },
     /// Stored in a way that only a later version knows.
@@ -198,7 +197,6 @@ pub enum EncodeError {
         at: Timestamp,
         /// `line` or `metadata`.
         what: &'static str,
-        /// Bytes of it.
         bytes: usize,
         /// Most bytes that fit.
         max: usize,
@@ -217,7 +215,6 @@ pub enum EncodeError {
     Compress {
         /// What was compressed.
         what: &'static str,
-        /// Cause.
         #[source]
         source: std::io::Error,
     },

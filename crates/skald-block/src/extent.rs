@@ -52,7 +52,6 @@ impl Codec {
 /// Where a part stands in its object, and what its bytes must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extent {
-    /// What it is.
     pub part: Part,
     /// Where it begins in the object.
     pub offset: u64,

@@ -27,7 +27,6 @@ pub struct Footer {
     pub streams: Extent,
     /// Where the digests of each stream and hour stand, if it has them; see [`Footer::open_digests`].
     pub digests: Option<Extent>,
-    /// Its blocks.
     pub blocks: Vec<BlockEntry>,
     /// Its filters; damage to their description costs only them.
     pub filters: Result<FilterIndex, FormatError>,

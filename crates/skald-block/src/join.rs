@@ -64,7 +64,6 @@ pub enum JoinError {
         name: String,
         /// What was to be read; of several parts that stand side by side, the first.
         part: Part,
-        /// Cause.
         #[source]
         source: io::Error,
     },
@@ -90,7 +89,6 @@ pub enum JoinError {
     Merge {
         /// The stream.
         labels: Labels,
-        /// Cause.
         #[source]
         source: MergeError,
     },

@@ -10,7 +10,6 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Rows of one stream, sorted by time, then arrival, each entry once.
 #[derive(Debug, Clone)]
 pub struct Merged {
-    /// The rows.
     pub rows: Rows,
     /// How many rows were left out because an earlier one is the same entry.
     pub duplicates: usize,

@@ -37,18 +37,14 @@ pub enum BuildError {
     /// What was read does not make an index.
     #[error("merge the streams of table '{table}'")]
     Merge {
-        /// Which.
         table: TableId,
-        /// Cause.
         #[source]
         source: MergeError,
     },
     /// An index that was just written does not open.
     #[error("open the index of table '{table}' as it was merged so far")]
     Reopen {
-        /// Which.
         table: TableId,
-        /// Cause.
         #[source]
         source: FormatError,
     },

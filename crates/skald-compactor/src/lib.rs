@@ -79,7 +79,6 @@ pub struct Parts {
     pub disk_id: DiskId,
     /// The world.
     pub seams: Seams,
-    /// Metrics.
     pub metrics: Metrics,
 }
 

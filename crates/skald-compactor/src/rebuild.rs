@@ -72,7 +72,6 @@ impl RebuildError {
 
 /// Looks into tables of a store that no other process uses.
 pub struct Inspector {
-    /// The store.
     pub store: Arc<dyn ObjectStore>,
     /// A catalogue over it.
     pub catalog: Catalog,

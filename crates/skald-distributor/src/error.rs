@@ -61,7 +61,6 @@ pub enum PushFailure {
     /// Some entries or streams were refused; all others were stored.
     #[error("{message}")]
     Validation {
-        /// Text.
         message: String,
         /// Entries refused.
         entries: usize,
@@ -71,7 +70,6 @@ pub enum PushFailure {
     Blocked {
         /// Status that its limits ask for.
         status: u16,
-        /// Text.
         message: String,
     },
     /// The tenant pushes more than it may; nothing was stored.
@@ -83,7 +81,6 @@ pub enum PushFailure {
     /// Ingesters did not take all of it.
     #[error("{error}")]
     Ingester {
-        /// Why.
         #[source]
         error: PushError,
         /// Entries refused, by ingesters or before.

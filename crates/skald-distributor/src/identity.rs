@@ -18,13 +18,11 @@ pub const BACKFILL_SHARD: &str = "__backfill_shard__";
 /// A stream of a push, its labels read and `service_name` added; not yet checked against limits.
 #[derive(Debug, Clone)]
 pub enum Identity {
-    /// A stream.
     Stream(Labels),
     /// A name comes twice; what names the stream in the error, and that name.
     Duplicate {
         /// Names and values, sorted by name.
         pairs: Vec<(String, String)>,
-        /// The name.
         name: String,
     },
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 /// Why a metadata name cannot be made into one that queries can say.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum MetadataNameError {
-    /// It is empty.
     #[error("label name is empty")]
     Empty,
     /// Nothing but underscores is left of it.
@@ -149,7 +148,6 @@ pub enum Order {
     /// The last whose name was rewritten, else the last.
     #[default]
     RewrittenWins,
-    /// The last.
     LastWins,
 }
 

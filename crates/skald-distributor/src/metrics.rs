@@ -67,7 +67,6 @@ pub const OTHER_TENANTS: &str = "<other>";
 /// A number of entries and their bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Amount {
-    /// Entries.
     pub entries: usize,
     /// Bytes of lines and metadata.
     pub bytes: usize,

@@ -90,7 +90,6 @@ impl StreamBuilder {
         }
     }
 
-    /// The rows.
     pub fn finish(self) -> StreamRows {
         let rows = self.timestamps.len();
         let mut columns = self.metadata.finish(rows);

@@ -10,9 +10,7 @@ use skald_model::{Labels, TenantId, Timestamp};
 /// Why a stream was refused: the reason that metrics name, and the text for the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refused {
-    /// Reason.
     pub reason: &'static str,
-    /// Text.
     pub message: String,
 }
 
@@ -217,7 +215,6 @@ fn rfc3339(seconds: i64) -> String {
 pub struct Blocked {
     /// Status to answer; 200 stands for silence.
     pub status: u16,
-    /// Text.
     pub message: String,
 }
 

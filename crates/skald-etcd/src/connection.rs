@@ -27,9 +27,7 @@ pub enum ConnectError {
     File {
         /// Setting that names it.
         key: &'static str,
-        /// Where it is.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: io::Error,
     },

@@ -39,7 +39,6 @@ pub struct Failure {
     pub case: u64,
     /// Seed of the run.
     pub seed: u64,
-    /// The input.
     pub input: Vec<u8>,
 }
 

@@ -175,17 +175,13 @@ pub enum QueryError {
     /// A pattern that is no regular expression.
     #[error("error parsing regexp: {reason}: `{pattern}`")]
     Pattern {
-        /// The pattern.
         pattern: String,
         /// What is wrong with it, on one line.
         reason: String,
     },
     /// A pattern whose program would take too much memory.
     #[error("error parsing regexp: expression too large: `{pattern}`")]
-    PatternTooLarge {
-        /// The pattern.
-        pattern: String,
-    },
+    PatternTooLarge { pattern: String },
     /// The index is damaged in a way that its checksums do not show.
     #[error("index cannot be read")]
     Format(#[from] FormatError),
@@ -209,7 +205,6 @@ pub enum MergeError {
     Input {
         /// Number of the input, from 0.
         input: usize,
-        /// Why.
         #[source]
         source: InputError,
     },

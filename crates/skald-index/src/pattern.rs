@@ -18,7 +18,6 @@ const NEST_MAX: u32 = 250;
 pub(crate) enum Compiled {
     /// One of these texts, in any order.
     OneOf(Vec<String>),
-    /// Every text.
     Everything,
     /// Every text but the empty one.
     NotEmpty,

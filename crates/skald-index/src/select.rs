@@ -16,7 +16,6 @@ struct Having<'a> {
     value: Value<'a>,
 }
 
-/// Whose value is.
 enum Value<'a> {
     Any,
     Passing(&'a Compiled),

@@ -14,7 +14,6 @@ pub(crate) struct Extracted {
 /// A value that a stage extracted.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {
-    /// Text.
     Text(String),
     /// Any number.
     Number(f64),

@@ -28,7 +28,6 @@ struct Slot {
 }
 
 impl LabelMemo {
-    /// Sets labels.
     pub(crate) fn set<'a>(&mut self, labels: &mut LabelSet, values: impl Iterator<Item = (&'a Text, Cow<'a, str>)> + Clone) {
         self.change(labels, values, |labels, values| {
             for (name, value) in values {

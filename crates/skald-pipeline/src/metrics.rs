@@ -33,7 +33,6 @@ pub struct Family {
 pub enum Sample {
     /// Of a counter or gauge.
     Value(f64),
-    /// Of a histogram.
     Histogram {
         /// Upper bounds, ascending, and how many observations were at or below each; the last bound is infinite.
         buckets: Vec<(f64, u64)>,

@@ -61,14 +61,10 @@ pub enum RuleError {
     UnknownAction(String),
     /// The action sets a label or compares with one.
     #[error("action {action} needs a target_label")]
-    MissingTarget {
-        /// The action.
-        action: &'static str,
-    },
+    MissingTarget { action: &'static str },
     /// No label can have that name.
     #[error("{name:?} cannot be the target_label of action {action}")]
     InvalidTarget {
-        /// The action.
         action: &'static str,
         /// As written.
         name: String,
@@ -82,7 +78,6 @@ pub enum RuleError {
     /// Options that the action does not look at.
     #[error("action {action} takes no {option}")]
     Superfluous {
-        /// The action.
         action: &'static str,
         /// The first such option.
         option: &'static str,

@@ -22,7 +22,6 @@ pub enum FrameError {
     Labels {
         /// Its place in the frame.
         stream: usize,
-        /// Why.
         #[source]
         source: LabelsError,
     },
@@ -31,7 +30,6 @@ pub enum FrameError {
     Columns {
         /// Its place in the frame.
         stream: usize,
-        /// Why.
         #[source]
         source: RowsError,
     },

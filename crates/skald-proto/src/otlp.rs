@@ -27,7 +27,6 @@ pub struct ScopeLogs<'a> {
     message: &'a [u8],
 }
 
-/// One log record.
 #[derive(Debug, Clone, Copy)]
 pub struct LogRecord<'a> {
     /// When it happened, in nanoseconds since 1970; 0 is unknown.
@@ -38,7 +37,6 @@ pub struct LogRecord<'a> {
     pub severity_number: i32,
     /// Severity as the source says it.
     pub severity_text: &'a [u8],
-    /// The body.
     pub body: AnyValue<'a>,
     /// Attributes that were left out before.
     pub dropped_attributes_count: u32,
@@ -58,7 +56,6 @@ pub struct LogRecord<'a> {
 pub struct Attribute<'a> {
     /// Name.
     pub key: &'a [u8],
-    /// Value.
     pub value: AnyValue<'a>,
 }
 
@@ -67,7 +64,6 @@ pub struct Attribute<'a> {
 pub enum AnyValue<'a> {
     /// None.
     Empty,
-    /// A text.
     String(&'a [u8]),
     /// A truth value.
     Bool(bool),
@@ -79,7 +75,6 @@ pub enum AnyValue<'a> {
     Array(Array<'a>),
     /// Names and values.
     Map(Map<'a>),
-    /// Bytes.
     Bytes(&'a [u8]),
 }
 
@@ -238,7 +233,6 @@ impl<'a> AnyValue<'a> {
 }
 
 impl<'a> Array<'a> {
-    /// The values.
     pub fn values(&self) -> impl Iterator<Item = Result<AnyValue<'a>, WireError>> + use<'a> {
         submessages(self.0, 1).map(|message| AnyValue::read(message?))
     }

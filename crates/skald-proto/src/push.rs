@@ -19,7 +19,6 @@ pub struct PushStream<'a> {
 pub struct PushEntry<'a> {
     /// Its time; seconds that nanoseconds cannot say are cut to the first or last that they can.
     pub timestamp: Timestamp,
-    /// The line.
     pub line: &'a [u8],
     /// Whether it has structured metadata.
     pub has_metadata: bool,

@@ -54,9 +54,7 @@ pub enum ServeError {
     /// The address is taken, not ours or not allowed.
     #[error("cannot listen on {address}: {}", source.kind())]
     Listen {
-        /// Where.
         address: SocketAddr,
-        /// Cause.
         #[source]
         source: io::Error,
     },

@@ -31,9 +31,7 @@ pub const DATA_DIR: &str = "/data";
 
 /// What stays when a process dies.
 pub struct World {
-    /// The disk.
     pub disk: Arc<SimDisk>,
-    /// The clock.
     pub clock: Arc<SimClock>,
     /// Limits of every tenant.
     pub limits: Limits,
@@ -51,11 +49,9 @@ pub struct World {
 pub struct Node {
     /// Drives its tasks.
     pub spawner: Arc<SimSpawner>,
-    /// Its ingester.
     pub ingester: Ingester,
     /// Its objects.
     pub catalog: Arc<Catalog>,
-    /// Its querier.
     pub querier: Querier,
     /// What brings objects into the remote store.
     pub uploader: Option<Uploader>,

@@ -29,7 +29,6 @@ pub enum DataDirError {
     /// It holds files that are not ours.
     #[error("'{path}' is not a data directory and not empty: it holds '{found}'")]
     Foreign {
-        /// Where it is.
         path: PathBuf,
         /// A name in it.
         found: String,
@@ -37,7 +36,6 @@ pub enum DataDirError {
     /// A later version wrote it.
     #[error("the data directory '{path}' has format {found}, this version knows formats up to {FORMAT}")]
     Newer {
-        /// Where it is.
         path: PathBuf,
         /// Its format.
         found: u32,
@@ -50,9 +48,7 @@ pub enum DataDirError {
     Io {
         /// What was tried.
         operation: &'static str,
-        /// Where.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: io::Error,
     },
@@ -108,7 +104,6 @@ impl DataDir {
         self.disk_id
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
     }

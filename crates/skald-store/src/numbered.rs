@@ -20,7 +20,6 @@ pub enum NumberedError {
         verb: &'static str,
         /// Folder of the document.
         folder: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },

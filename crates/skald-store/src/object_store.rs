@@ -77,7 +77,6 @@ pub trait ObjectStore: Send + Sync + 'static {
 /// A name in the store and how large it is.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectMeta {
-    /// Full name.
     pub name: String,
     /// Bytes.
     pub size: u64,
@@ -97,7 +96,6 @@ pub enum StoreError {
     /// A read past the end.
     #[error("object '{name}' ends before byte {end}")]
     OutOfRange {
-        /// Full name.
         name: String,
         /// End of the range asked for.
         end: u64,
@@ -110,9 +108,7 @@ pub enum StoreError {
     Io {
         /// What was tried.
         operation: &'static str,
-        /// Full name.
         name: String,
-        /// Cause.
         #[source]
         source: std::io::Error,
     },
@@ -121,7 +117,6 @@ pub enum StoreError {
     TimedOut {
         /// What was tried.
         operation: &'static str,
-        /// Full name.
         name: String,
         /// How long it was waited for.
         after: Duration,
@@ -143,7 +138,6 @@ pub enum StoreError {
 pub struct RestingStore {
     /// What was to be done.
     pub operation: &'static str,
-    /// Full name.
     pub name: String,
     /// How long ago that began.
     pub failing_for: Duration,

@@ -16,7 +16,6 @@ const RACERS: usize = 6;
 /// Why a store was not found to keep racing writers apart.
 #[derive(Debug, thiserror::Error)]
 pub enum ProbeError {
-    /// It does not.
     #[error(
         "the object store does not keep writers apart: of {RACERS} that raced to put '{name}' if it was absent, {won} were told that they won"
     )]

@@ -10,7 +10,6 @@ pub enum TableFile {
     Object(ObjectName),
     /// An index file.
     Index(IndexName),
-    /// A manifest.
     Manifest(ManifestName),
 }
 

@@ -38,7 +38,6 @@ pub struct FilePosition {
 pub struct Fingerprint {
     /// Bytes that were hashed; 0 for a file that was empty.
     pub len: u32,
-    /// The hash.
     pub hash: u64,
 }
 

@@ -33,7 +33,6 @@ impl FileTarget {
 /// How the files of a target are compressed. Each is read once, from its beginning, and its position is a number of lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Decompression {
-    /// The format.
     pub format: Format,
     /// How long a file must not have been written until it is read.
     pub initial_delay: Duration,
@@ -44,7 +43,6 @@ pub struct Decompression {
 pub enum Format {
     /// gzip, also several members.
     Gzip,
-    /// zlib.
     Zlib,
     /// bzip2.
     Bzip2,

@@ -41,7 +41,6 @@ struct Running {
 impl S3Server {
     /// Id of the access key that may do everything.
     pub const ACCESS_KEY: &str = "skald-test";
-    /// Its secret.
     pub const SECRET_KEY: &str = "skald-test-secret";
 
     /// Starts a server without buckets, and waits until it is ready.

@@ -12,7 +12,6 @@ pub enum WalError {
         operation: &'static str,
         /// File or folder.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: io::Error,
     },
@@ -45,7 +44,6 @@ pub enum WalError {
     UnsupportedVersion {
         /// The file.
         path: PathBuf,
-        /// Its version.
         version: u32,
     },
 }

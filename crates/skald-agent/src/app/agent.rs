@@ -98,10 +98,8 @@ pub enum AgentError {
     /// The positions of a dry run.
     #[error("read positions")]
     Positions(#[source] PositionsError),
-    /// A client.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// A source.
     #[error(transparent)]
     Source(#[from] StartError),
     /// The system gives nothing to follow files by.

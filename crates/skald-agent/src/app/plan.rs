@@ -28,18 +28,14 @@ pub enum PlanError {
     /// A rule.
     #[error("scrape config \"{job}\"")]
     Relabel {
-        /// Whose.
         job: String,
-        /// Cause.
         #[source]
         source: RelabelError,
     },
     /// A stage.
     #[error("scrape config \"{job}\"")]
     Pipeline {
-        /// Whose.
         job: String,
-        /// Cause.
         #[source]
         source: PipelineError,
     },

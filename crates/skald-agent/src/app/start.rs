@@ -32,7 +32,6 @@ pub(super) struct Started {
 #[derive(Debug, thiserror::Error)]
 #[error("scrape config \"{job}\"")]
 pub struct StartError {
-    /// Whose.
     job: String,
     #[source]
     source: SourceError,

@@ -105,7 +105,6 @@ impl OpenGroup {
         }
     }
 
-    /// The positions.
     pub(crate) fn positions(&self) -> Vec<PositionUpdate> {
         let files = self.files.values().cloned();
         files.chain(self.cursors.iter().map(|(key, value)| PositionUpdate::Cursor { key: key.clone(), value: value.clone() })).collect()

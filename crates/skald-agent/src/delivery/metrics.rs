@@ -39,7 +39,6 @@ struct OfDrop {
     reason: &'static str,
 }
 
-/// Labels of answers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfAnswer {
     status_code: i32,

@@ -38,7 +38,6 @@ pub struct Found {
     pub discovered: LabelSet,
     /// Labels of its entries.
     pub labels: LabelSet,
-    /// Which files.
     pub file: FileTarget,
 }
 
@@ -85,7 +84,6 @@ impl TargetTable {
         TargetTable { rules, failures, groups: BTreeMap::new() }
     }
 
-    /// Its rules.
     pub fn rules(&self) -> &Rules {
         &self.rules
     }

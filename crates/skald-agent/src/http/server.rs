@@ -14,7 +14,6 @@ const CONNECTIONS_MAX: usize = 256;
 /// Why the agent does not listen.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
-    /// No address.
     #[error("server.http_listen_address \"{0}\" is no IP address")]
     Address(String),
     /// The address is taken, not ours or not allowed.

@@ -11,16 +11,13 @@ pub enum ListenError {
     Address {
         /// As configured.
         address: String,
-        /// Cause.
         #[source]
         source: io::Error,
     },
     /// The address is taken, not ours or not allowed.
     #[error("cannot listen on {address}")]
     Listen {
-        /// Where.
         address: String,
-        /// Cause.
         #[source]
         source: io::Error,
     },

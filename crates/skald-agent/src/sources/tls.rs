@@ -47,7 +47,6 @@ impl<'a> Pem<'a> {
 pub struct TlsSettings<'a> {
     /// Certificate and its chain.
     pub certificate: Pem<'a>,
-    /// Its key.
     pub key: Pem<'a>,
     /// The CA that certificates of clients must come from; without one none is asked for.
     pub client_ca: Option<Pem<'a>>,
@@ -62,7 +61,6 @@ pub struct TlsSettings<'a> {
 pub struct TlsParts<'a> {
     /// Certificate and its chain.
     pub certificate: (Option<&'a str>, Option<&'a str>),
-    /// Its key.
     pub key: (Option<&'a str>, Option<&'a str>),
     /// The CA of clients.
     pub client_ca: (Option<&'a str>, Option<&'a str>),
@@ -132,9 +130,7 @@ pub enum TlsError {
     File {
         /// What it should hold.
         what: &'static str,
-        /// Where.
         path: String,
-        /// Cause.
         #[source]
         source: io::Error,
     },
@@ -143,7 +139,6 @@ pub enum TlsError {
     Pem {
         /// What it should be.
         what: &'static str,
-        /// Cause.
         why: String,
     },
     /// Certificate and key do not belong together, or are of a kind that is not known.

@@ -41,11 +41,9 @@ impl Serialize for Secret {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BasicAuth {
-    /// The user.
     pub username: Option<String>,
     /// File that holds the user.
     pub username_file: Option<PathBuf>,
-    /// The password.
     pub password: Option<Secret>,
     /// File that holds the password.
     pub password_file: Option<PathBuf>,
@@ -68,10 +66,8 @@ pub struct Authorization {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Oauth2 {
-    /// The client.
     #[serde(deserialize_with = "null_as_default")]
     pub client_id: String,
-    /// Its secret.
     pub client_secret: Option<Secret>,
     /// File that holds its secret.
     pub client_secret_file: Option<PathBuf>,
@@ -146,7 +142,6 @@ pub enum TlsVersion {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HeaderValues {
-    /// Values.
     #[serde(deserialize_with = "null_as_default")]
     pub values: Vec<String>,
     /// Values that are not shown.

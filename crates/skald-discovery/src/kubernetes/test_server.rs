@@ -44,7 +44,6 @@ pub(super) fn status(code: u16) -> Value {
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": "refused", "reason": "Refused", "code": code})
 }
 
-/// A refusal.
 pub(super) fn refusal(code: u16) -> Answer {
     Answer::Json(StatusCode::from_u16(code).expect("a status"), status(code))
 }

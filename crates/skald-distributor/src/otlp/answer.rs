@@ -5,7 +5,6 @@ use prost::Message;
 /// `google.rpc.Status`, of which answers over HTTP have the text alone.
 #[derive(Clone, PartialEq, Message)]
 pub struct RpcStatus {
-    /// Text.
     #[prost(string, tag = "2")]
     pub message: String,
 }
@@ -24,7 +23,6 @@ pub struct PartialSuccess {
     /// Records that were refused.
     #[prost(int64, tag = "1")]
     pub rejected_log_records: i64,
-    /// Why.
     #[prost(string, tag = "2")]
     pub error_message: String,
 }

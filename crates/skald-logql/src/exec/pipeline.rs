@@ -22,7 +22,6 @@ use std::ops::ControlFlow;
 /// What has to be read for a pipeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Needs {
-    /// What of lines.
     pub lines: LineNeed,
     /// Which metadata columns.
     pub columns: Columns,

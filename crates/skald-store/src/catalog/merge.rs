@@ -36,7 +36,6 @@ pub enum MergeError {
     Unreadable {
         /// Its name.
         path: String,
-        /// Cause.
         #[source]
         source: crate::StoreError,
     },

@@ -104,7 +104,6 @@ pub enum PublishError {
     Store {
         /// Its name.
         path: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },

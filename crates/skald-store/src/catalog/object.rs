@@ -87,7 +87,6 @@ impl DataObject {
 
 /// A data object with its footer at hand.
 pub struct OpenObject {
-    /// The object.
     pub object: Arc<DataObject>,
     /// Its footer, in which streams have numbers; see [`super::Catalog::open_streams`] for their labels.
     pub footer: Footer,
@@ -108,7 +107,6 @@ pub enum ReadError {
     Store {
         /// Its name.
         path: String,
-        /// Cause.
         #[source]
         source: Arc<StoreError>,
     },
@@ -123,7 +121,6 @@ pub enum ReadError {
     Damaged {
         /// Its name.
         path: String,
-        /// Cause.
         #[source]
         source: FormatError,
     },

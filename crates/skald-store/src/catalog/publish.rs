@@ -45,16 +45,13 @@ pub enum TableError {
     Put {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },
     /// The manifest was not published.
     #[error("publish a manifest of table '{table}'")]
     Publish {
-        /// Which.
         table: TableId,
-        /// Cause.
         #[source]
         source: Box<manifest::PublishError>,
     },

@@ -6,7 +6,6 @@ use std::sync::Arc;
 /// A tenant's UTC day at one instant.
 #[derive(Debug, Clone)]
 pub struct Table {
-    /// Which.
     pub id: TableId,
     /// Live objects, in the order in which they became live.
     pub objects: Vec<Arc<DataObject>>,

@@ -14,7 +14,6 @@ pub(crate) const LISTINGS_MAX: u32 = 5;
 pub struct Listing {
     /// Flushed objects.
     pub incoming: Vec<(ObjectName, ObjectMeta)>,
-    /// Merged objects.
     pub merged: Vec<(ObjectName, ObjectMeta)>,
     /// Index files.
     pub index: Vec<ObjectMeta>,
@@ -39,9 +38,7 @@ pub enum LoadError {
     /// The store did not list it.
     #[error("list table '{table}'")]
     List {
-        /// Which.
         table: TableId,
-        /// Cause.
         #[source]
         source: StoreError,
     },
@@ -50,7 +47,6 @@ pub enum LoadError {
     Read {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },
@@ -59,7 +55,6 @@ pub enum LoadError {
     Damaged {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: ManifestError,
     },

@@ -85,7 +85,6 @@ impl From<&ObjectSummary> for RowSummary {
 /// A file and how large it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamedFile {
-    /// Whole name.
     pub name: String,
     /// Bytes.
     pub size: u64,

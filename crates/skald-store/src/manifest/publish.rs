@@ -11,18 +11,12 @@ use skald_model::ErrorKind;
 pub enum PublishError {
     /// Another manifest has the number, or a higher one.
     #[error("manifest {newest} of table '{table}' was published in between")]
-    Outrun {
-        /// Which.
-        table: TableId,
-        /// The newest.
-        newest: u64,
-    },
+    Outrun { table: TableId, newest: u64 },
     /// The store did not take it.
     #[error("put manifest '{path}'")]
     Put {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },
@@ -31,7 +25,6 @@ pub enum PublishError {
     Unclear {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: Box<LoadError>,
     },
@@ -40,7 +33,6 @@ pub enum PublishError {
     Invalid {
         /// Whole name.
         path: String,
-        /// Cause.
         #[source]
         source: ManifestError,
     },

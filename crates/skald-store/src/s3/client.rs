@@ -67,7 +67,6 @@ pub enum Credentials {
     Given {
         /// Its id.
         access_key: String,
-        /// Its secret.
         secret_key: String,
     },
 }

@@ -45,7 +45,6 @@ pub(super) struct Prices {
 pub(super) enum PriceClass {
     /// Puts, copies and lists.
     Put,
-    /// Gets.
     Get,
     /// Deletes.
     Free,

@@ -68,18 +68,14 @@ pub enum IndexError {
     /// The store did not give the bytes.
     #[error("read index file '{name}'")]
     Store {
-        /// Its name.
         name: String,
-        /// Cause.
         #[source]
         source: StoreError,
     },
     /// The bytes are not what was written.
     #[error("index file '{name}' is damaged")]
     Damaged {
-        /// Its name.
         name: String,
-        /// Cause.
         #[source]
         source: FormatError,
     },
@@ -89,9 +85,7 @@ pub enum IndexError {
     /// The question is wrong.
     #[error("ask index file '{name}'")]
     Question {
-        /// Its name.
         name: String,
-        /// Cause.
         #[source]
         source: QueryError,
     },
@@ -269,7 +263,6 @@ impl OpenIndex {
         OpenIndex { of, index, numbers }
     }
 
-    /// The file.
     pub fn file(&self) -> &Arc<TableIndex> {
         &self.of
     }

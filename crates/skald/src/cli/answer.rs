@@ -54,9 +54,7 @@ pub enum QueryResult {
 pub struct Entry {
     /// All labels that the answer gives it.
     pub labels: Labels,
-    /// Its time.
     pub at: Timestamp,
-    /// Its line.
     pub line: String,
 }
 

@@ -70,7 +70,6 @@ pub enum ClientError {
     Transport {
         /// Which server.
         base: String,
-        /// The cause.
         source: ureq::Error,
     },
     /// The answer is not what the API promises.

@@ -24,7 +24,6 @@ pub enum CliError {
     File {
         /// The file.
         path: PathBuf,
-        /// The cause.
         source: io::Error,
     },
     /// A key or certificate, or a proxy address, that the HTTP client refuses.
@@ -32,7 +31,6 @@ pub enum CliError {
     Connection {
         /// Which setting.
         what: &'static str,
-        /// The cause.
         source: ureq::Error,
     },
     /// The request failed.
@@ -50,7 +48,6 @@ pub enum CliError {
     /// The server said no to the query.
     #[error("{}", super::client::with_caret(source.to_string(), query))]
     Query {
-        /// The query.
         query: String,
         /// What the server said.
         source: ClientError,
@@ -68,13 +65,11 @@ pub enum CliError {
     Part {
         /// The file.
         path: PathBuf,
-        /// The cause.
         source: io::Error,
     },
     /// The query of a local evaluation is wrong.
     #[error("{}", super::client::with_caret(why.clone(), query))]
     LocalQuery {
-        /// The query.
         query: String,
         /// What is wrong with it.
         why: String,

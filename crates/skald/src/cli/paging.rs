@@ -8,7 +8,6 @@ use std::collections::HashMap;
 /// What to ask for next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Page {
-    /// Which time.
     pub range: TimeRange,
     /// Most entries.
     pub limit: u64,

@@ -16,7 +16,6 @@ pub enum TlsError {
     Pem {
         /// Key of the configuration.
         what: &'static str,
-        /// Why.
         source: pem::Error,
     },
     /// There is no certificate in it.

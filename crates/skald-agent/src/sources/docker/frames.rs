@@ -31,7 +31,6 @@ impl Stream {
     }
 }
 
-/// A whole line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
     pub stream: Stream,

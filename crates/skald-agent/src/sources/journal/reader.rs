@@ -32,7 +32,6 @@ pub enum ReaderError {
     Start {
         /// What was started.
         program: String,
-        /// Cause.
         #[source]
         source: io::Error,
     },

@@ -35,7 +35,6 @@ enum State {
     Length(u64, u32),
     /// So many bytes of the message are left.
     Counted(u64),
-    /// In a line.
     Line,
     /// What came is no message; nothing more is read.
     Broken,

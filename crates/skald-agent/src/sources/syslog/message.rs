@@ -24,7 +24,6 @@ pub struct Message<'a> {
     pub msg_id: Option<&'a str>,
     /// Structured data in the order of the message.
     pub data: Vec<Element<'a>>,
-    /// The text.
     pub text: &'a str,
     /// The first thing that was wrong; what could be read behind it is there nevertheless.
     pub flaw: Option<Flaw>,
@@ -33,7 +32,6 @@ pub struct Message<'a> {
 /// An element of structured data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Element<'a> {
-    /// Its id.
     pub id: &'a str,
     /// Names and values.
     pub params: Vec<(&'a str, Cow<'a, str>)>,

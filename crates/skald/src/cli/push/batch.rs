@@ -17,23 +17,18 @@ pub struct PushedStream {
     /// The label set in selector form.
     #[prost(string, tag = "1")]
     pub labels: String,
-    /// The entries.
     #[prost(message, repeated, tag = "2")]
     pub entries: Vec<PushedEntry>,
 }
 
-/// One entry.
 #[derive(Clone, PartialEq, Message)]
 pub struct PushedEntry {
-    /// Its time.
     #[prost(message, optional, tag = "1")]
     pub timestamp: Option<PushedTime>,
-    /// Its line.
     #[prost(string, tag = "2")]
     pub line: String,
 }
 
-/// A time.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct PushedTime {
     /// Whole seconds since 1970, rounded down.

@@ -45,7 +45,6 @@ const DROPPED_NAMED_MAX: usize = 3;
 
 /// What to follow.
 pub struct Follow<'a> {
-    /// The query.
     pub query: &'a str,
     /// Where to begin.
     pub start: Timestamp,
@@ -76,7 +75,6 @@ pub enum TailError {
     Unreachable {
         /// Which server.
         host: String,
-        /// The cause.
         source: io::Error,
     },
     /// The server answered, but not as a live tail.
@@ -87,7 +85,6 @@ pub enum TailError {
     Handshake {
         /// Which server.
         host: String,
-        /// The cause.
         source: tungstenite::Error,
     },
     /// The server ended it.
