@@ -155,12 +155,6 @@ impl Known {
         self.offers().any(|(_, offer)| !self.includes(offer.name))
     }
 
-    /// Whether every member of `view` came back on another disk: nobody is left who could put that view back.
-    pub(crate) fn has_replaced(&self, view: &View) -> bool {
-        let is_replaced = |member: &Member| self.progress_of(&member.id).is_some_and(|progress| progress.disk != member.disk);
-        view.number > 0 && view.members.iter().filter(|member| !member.is_lost()).all(is_replaced)
-    }
-
     /// What `member` has done, unless only another disk of that name has.
     pub(crate) fn progress(&self, member: &Member) -> Option<&Progress> {
         self.progress.get(&member.id).filter(|progress| progress.disk == member.disk)

@@ -19,6 +19,7 @@ mod member;
 mod membership;
 mod memory;
 mod metrics;
+mod orphaned;
 mod presence;
 mod put_back;
 pub mod records;

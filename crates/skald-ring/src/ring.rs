@@ -1,4 +1,5 @@
 use crate::known::{DELETES, Known, Role, Unreadable, VIEW};
+use crate::orphaned::Doubt;
 use crate::records::{Change, Expected, Records, RecordsError, Snapshot};
 use crate::view::MAX_COPIES;
 use crate::{Member, View, rules};
@@ -43,6 +44,7 @@ struct State {
     watch: u64,
     /// The view in force is that of an earlier process, which was no member: any ring that etcd has goes before it.
     is_kept: bool,
+    doubt: Doubt,
 }
 
 /// Why the ring could not be read or changed.
@@ -338,9 +340,12 @@ impl Ring {
 
     fn install(&self, state: &mut State) {
         let (known, current) = (&state.known, self.view());
-        let is_over = !known.includes(current.name()) && (state.is_kept || known.has_replaced(&current));
+        let is_over = state.doubt.is_orphaned(known, &current) || (state.is_kept && !known.includes(current.name()));
         if is_over && known.view.is_some() {
-            warn!(before = current.number, "the ring in etcd began anew: what ingesters of the one before did not upload is not found");
+            warn!(
+                before = current.number,
+                "nobody can put the last known ring back, following the one in etcd: entries that only former ingesters had are not found"
+            );
         }
         let newest = known.view.clone().filter(|view| is_over || view.includes(current.name()));
         state.is_kept &= newest.is_none();

@@ -191,3 +191,19 @@ fn a_process_that_is_behind_reads_the_ring_again() {
     let behind = querier.catch_up(number + 1).now_or_never().expect("memory answers at once");
     assert!(matches!(behind, Err(RingError::Behind { found, .. }) if found == number), "{behind:?}");
 }
+
+#[test]
+fn a_view_that_only_a_querier_remembers_is_given_up_once_all_members_go_on_without_it() {
+    let mut cluster = Cluster::with_ingesters(&["a", "b", "c"]);
+    let (querier, backup) = (cluster.watch("querier"), cluster.etcd.back_up());
+    ["a", "b", "c"].into_iter().for_each(|id| cluster.kill(id));
+    cluster.wait_for(querier.set_copies(2)).expect("etcd is there");
+    cluster.etcd.restore(&backup);
+    cluster.start("a").serve();
+    cluster.start("b").serve();
+    cluster.pass(300);
+    assert!(!querier.view().is_complete(&[]), "the third member may have saved it");
+    cluster.start("c").serve();
+    cluster.pass(180);
+    assert!(cluster.view().is_complete(&[]));
+}
