@@ -231,8 +231,9 @@ fn a_damaged_block_costs_its_rows_and_the_answer_says_so() {
 fn a_damaged_footer_costs_its_object_and_the_answer_says_so() {
     // The day is over, so that the compactor indexes its two objects.
     let start = now_ns() / DAY_NS * DAY_NS - DAY_NS / 2;
-    let mut server = Server::start(&format!("memory_limit: 32MB\ncompactor:\n  compaction_interval: 1s\n{}", unlimited()));
-    // Objects of a megabyte are not merged with so little memory.
+    let mut server =
+        Server::start(&format!("memory_limit: 32MB\ncompactor:\n  compaction_interval: 1s\n  columnar_lines: false\n{}", unlimited()));
+    // Objects of a megabyte are not merged with so little memory, nor rewritten as columns.
     let push = |part: &str, at: i64| {
         server.push("", &push_body(&[("job", "footer"), ("part", part)], &[(at, format!("entry that is {part}"))]));
         for seed in 0..10 {
