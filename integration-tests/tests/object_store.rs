@@ -301,7 +301,8 @@ fn a_data_directory_of_local_files_uploads_itself() {
 fn check_late(folder: &str, fault: Fault) {
     let proxy = proxy();
     proxy.set(fault);
-    let mut server = skald(&proxy, folder);
+    // The racing puts of a start can take over a second, and the outage has used up the retries.
+    let mut server = skald(&proxy, folder).variable("SKALD_STORAGE__S3__REQUEST_TIMEOUT", "5s");
     server.begin();
     let why = until("it says what it waits for", || {
         let ready = server.get("/ready");
