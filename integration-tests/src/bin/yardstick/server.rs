@@ -52,6 +52,7 @@ impl Server {
     pub fn victoria_logs(program: &Path, port: u16, data: &Path) -> Result<Self, Box<dyn Error>> {
         let mut command = Command::new(program);
         command.arg(format!("-storageDataPath={}", data.display())).arg(format!("-httpListenAddr=127.0.0.1:{port}"));
+        command.arg("-search.maxQueryDuration=10m");
         Self::start("VictoriaLogs", command, port, data, "/health", "/insert/loki/api/v1/push")
     }
 
