@@ -15,7 +15,7 @@ fn questions_find_what_was_loaded() {
     command.args(["--megabytes=1", "--runs=1", "--rest=0", "--merged"]).arg(format!("--port={port}"));
     let output = command.output().unwrap();
     let (table, errors) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
-    assert!(output.status.success(), "{errors}");
+    assert!(output.status.success() && errors.is_empty(), "{errors}");
     let answer = |question: &str| {
         let row = table.lines().rfind(|line| line.starts_with(&format!("| {question}"))).unwrap_or_else(|| panic!("{question}: {table}"));
         row.trim_end_matches(" |").rsplit(", ").next().unwrap().to_owned()

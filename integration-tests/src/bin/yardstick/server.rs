@@ -238,7 +238,9 @@ impl Server {
         let answer = self.questions.call("GET", &path, &[("cache-control", "no-cache"), ("accept-encoding", "identity")], b"")?;
         let took = begun.elapsed();
         if answer.status != 200 {
-            return Err(format!("{}: {} answered {}: {}", question.name, self.name, answer.status, answer.text()).into());
+            // A large corpus passes some limits. The other questions are still worth their time.
+            eprintln!("{}: {} answered {}: {}", question.name, self.name, answer.status, answer.text());
+            return Ok(None);
         }
         let found = if is_skald { entries(&answer.json()["data"]) } else { answer.text().lines().count() };
         Ok(Some((took, found.to_string())))
