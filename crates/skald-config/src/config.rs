@@ -20,19 +20,21 @@ pub enum Mode {
 settings! {
     /// The whole configuration.
     pub struct Config {
-        /// Whether requests must name their tenant in `X-Scope-OrgID`. Off, everything belongs to the tenant `fake`. `skald serve` has it off by default.
+        /// Whether requests must set their tenant in `X-Scope-OrgID`. If off, all data belongs to the tenant `fake`. Off by default in
+        /// `skald serve`.
         pub auth_enabled: bool,
-        /// Memory that the process may use, from which the memory budgets and cache sizes below take their shares. Found from the cgroup, else from the machine.
+        /// Memory available to the process. The default budgets and cache sizes are derived from it. Defaults to the cgroup limit or the
+        /// machine's memory.
         pub memory_limit: ByteSize,
-        /// Ports, logs and stopping.
+        /// Ports, logging and shutdown.
         pub server: ServerConfig,
         /// By what the processes of a cluster find each other. `skald serve` has no need of it.
         pub ring: RingConfig,
         /// Traces of requests.
         pub telemetry: TelemetryConfig,
-        /// Where data lies.
+        /// Where data is stored.
         pub storage: StorageConfig,
-        /// Taking pushes.
+        /// Receiving pushes.
         pub distributor: DistributorConfig,
         /// Keeping and flushing recent entries.
         pub ingester: IngesterConfig,
@@ -46,122 +48,126 @@ settings! {
         pub ruler_storage: RuleStorage,
         /// Limits of every tenant that `runtime_config.file` does not override.
         pub limits_config: Limits,
-        /// Limits of single tenants, from a file that may change at any time.
+        /// Per-tenant limit overrides, reloaded at runtime.
         pub runtime_config: RuntimeConfig,
     }
 }
 
 settings! {
-    /// Ports, logs and stopping.
+    /// Ports, logging and shutdown.
     pub struct ServerConfig {
-        /// IP address of the HTTP port. `skald serve` listens on 127.0.0.1 by default. Empty is every address.
+        /// IP address for HTTP; empty means all addresses. `skald serve` defaults to 127.0.0.1.
         pub http_listen_address: String,
         /// Port of the HTTP API; 0 picks a free one.
         pub http_listen_port: u16,
-        /// Most connections at a time on each of the two ports; more wait to be accepted. Higher takes more clients, each with memory for its buffers.
+        /// Maximum concurrent connections on each of the two ports; further ones wait. Each connection uses memory for buffers.
         pub http_listen_conn_limit: usize,
-        /// Longest that the head of a request may take to come, and that its body may make no progress, on both ports; 0 is for ever. Longer waits for clients
-        /// behind a bad line, shorter frees what vanished clients hold.
+        /// Timeout for receiving request headers, and for a stalled request body, on both ports; 0 disables it. Longer tolerates bad
+        /// networks; shorter frees the resources of dead clients sooner.
         pub http_server_read_timeout: Duration,
-        /// Longest that a client may take nothing of its answer, on both ports; 0 is for ever. Longer waits for slow clients, whose buffers take more only once much of
-        /// them is read; shorter frees the memory of answers that nobody reads. How long the answer takes in all does not matter.
+        /// Timeout for a client that stops reading its response, on both ports; 0 disables it. It does not limit the total response time.
+        /// Longer tolerates slow clients, which look stalled until their buffers drain; shorter frees unread responses sooner.
         pub http_server_write_timeout: Duration,
-        /// Longest that a connection to the HTTP port is kept between requests; 0 is for ever. Longer saves clients new connections.
+        /// How long an idle connection to the HTTP port stays open; 0 is no limit. Longer means fewer reconnects.
         pub http_server_idle_timeout: Duration,
-        /// IP address of the gRPC port. `skald serve` listens on 127.0.0.1 by default. Empty is every address.
+        /// IP address for gRPC; empty means all addresses. `skald serve` defaults to 127.0.0.1.
         pub grpc_listen_address: String,
-        /// Port of gRPC, which the other processes talk to; 0 picks a free one.
+        /// Port for gRPC pushes and calls between processes; 0 picks a free one.
         pub grpc_listen_port: u16,
-        /// Silence on a connection of gRPC, or HTTP/2, after which the client is asked whether it is still there.
+        /// Idle time after which a gRPC or HTTP/2 client is pinged.
         pub grpc_server_keepalive_time: Duration,
-        /// Longest that its answer may take before the connection is closed.
+        /// How long to wait for the reply to a ping before closing the connection.
         pub grpc_server_keepalive_timeout: Duration,
-        /// Certificates for gRPC, to listen with and to call other processes of the cluster. With `ca_file` only those call them that have a certificate too; pushes are
-        /// taken from all. Without `cert_file` gRPC is not encrypted.
+        /// TLS for the gRPC server and for calls to other processes. With `ca_file`, internal calls need a client certificate, but
+        /// pushes do not. Without `cert_file` gRPC is not encrypted.
         pub grpc_tls: TlsConfig,
-        /// Lowest level of log messages that are written. `/log_level` changes it while the process runs.
+        /// Minimum log level. `/log_level` changes it at runtime.
         pub log_level: LogLevel,
-        /// Form of log messages.
+        /// Format of log messages.
         pub log_format: LogFormat,
-        /// Time for requests to end and data to be flushed after SIGTERM. Longer leaves less to replay at the next start; what is not flushed stays in the WAL.
+        /// Time to finish requests and flush after SIGTERM. Unflushed data stays in the WAL and is replayed at the next start.
         pub graceful_shutdown_timeout: Duration,
-        /// Threads for compression, search and sorting; 0 is one for each core. Fewer leaves cores to other processes.
+        /// Threads for compression, search and sorting; 0 is one per core. Lower it to leave cores for other processes.
         pub cpu_threads: usize,
-        /// Threads that may wait for the disk. More keeps a deep disk queue busy, each costs a stack.
+        /// Threads for blocking disk I/O. More threads keep a deep disk queue busy, but each needs a stack.
         pub blocking_threads: usize,
     }
 }
 
 settings! {
-    /// Certificates of a process and of those that it trusts. Files are PEM.
+    /// TLS certificates and key, as PEM files.
     #[derive(Default)]
     pub struct TlsConfig {
-        /// Certificates of which one has signed that of each other side.
+        /// CA certificates used to verify peers.
         pub ca_file: Option<PathBuf>,
-        /// Certificate of this process, with those that it was signed by behind it.
+        /// Certificate of this process, followed by any intermediates.
         pub cert_file: Option<PathBuf>,
-        /// Its private key.
+        /// Private key for `cert_file`.
         pub key_file: Option<PathBuf>,
     }
 }
 
 settings! {
-    /// By what the processes of a cluster find each other: records in etcd.
+    /// Cluster membership, stored in etcd.
     pub struct RingConfig {
         /// Addresses of etcd, such as `http://etcd-0:2379`.
         pub endpoints: Vec<String>,
-        /// HTTP ports of other processes of the cluster, such as `skald-ingester:3100`. A distributor, or a querier on a new disk, that starts while etcd is away
-        /// asks them for the ring.
+        /// HTTP addresses of other cluster processes, such as `skald-ingester:3100`. If etcd is down at startup, distributors and queriers
+        /// without a saved ring fetch it from them.
         pub peers: Vec<String>,
-        /// User of etcd, where it wants one.
+        /// User name for etcd authentication.
         pub username: Option<String>,
         /// File with the password.
         pub password_file: Option<PathBuf>,
-        /// Certificates for etcd, where its addresses begin with `https`. Without `ca_file` those of the system are trusted.
+        /// TLS for `https` etcd endpoints. Without `ca_file`, the system's CAs are trusted.
         pub tls: TlsConfig,
-        /// What the names of all records begin with. Clusters that share an etcd have one each.
+        /// Prefix of all etcd keys. Clusters that share an etcd need different prefixes.
         pub prefix: String,
-        /// Ingesters that keep each entry until it is in the object store. A push is acknowledged once more than half of them have it on their disks. Set for
-        /// the whole cluster by the ingester that comes first.
+        /// Number of ingesters that store each entry until it is uploaded. A push is acknowledged once a majority has it on disk. The first
+        /// ingester sets this for the whole cluster.
         pub replication_factor: usize,
-        /// Name of this process, which it keeps when it starts again. Unset is the name of the host.
+        /// Name of this process; must be stable across restarts. Defaults to the host name.
         pub instance_id: Option<String>,
-        /// Name or IP address of the host, by which others reach the ports of this process. Unset is the address that it listens on, or the name of the host where it listens on
-        /// all.
+        /// Host name or IP address advertised to other processes. Defaults to the listen address, or to the host name when listening on all
+        /// addresses.
         pub instance_addr: Option<String>,
-        /// What fails together with this process, such as an availability zone. Copies of an entry go to different ones. Empty: nothing but itself.
+        /// Failure domain of this process, such as an availability zone. Replicas go to different zones. If empty, the process is its own
+        /// zone.
         pub instance_availability_zone: String,
     }
 }
 
 settings! {
-    /// Traces of requests, sent to a receiver of OpenTelemetry ([traces](cluster.md#traces)).
+    /// Request tracing with OpenTelemetry ([traces](cluster.md#traces)).
     #[derive(Default)]
     pub struct TelemetryConfig {
-        /// Address that takes OTLP over gRPC, such as `http://tempo:4317`. Unset is that of `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` or `OTEL_EXPORTER_OTLP_ENDPOINT`; without any nothing is traced.
+        /// OTLP gRPC endpoint, such as `http://tempo:4317`. Defaults to `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` or
+        /// `OTEL_EXPORTER_OTLP_ENDPOINT`. Tracing is off if none is set.
         pub traces_endpoint: Option<String>,
-        /// Share of the requests that are traced, from 0 to 1, where their callers do not say whether they are. Unset is what `OTEL_TRACES_SAMPLER` says, else 0.01. More shows what is rare,
-        /// and costs processor time here and room at the receiver.
+        /// Fraction of requests to trace, from 0 to 1, unless the caller has made a sampling decision. Defaults to `OTEL_TRACES_SAMPLER`,
+        /// then 0.01. Higher catches rare events, but costs CPU and trace storage.
         pub traces_sample_ratio: Option<f64>,
     }
 }
 
 settings! {
-    /// Where data lies.
+    /// Where data is stored.
     pub struct StorageConfig {
-        /// Directory of everything that this process keeps on its disk. One process owns it.
+        /// Directory for all local data. Only one process can use it.
         pub data_dir: PathBuf,
-        /// Object store of data objects: `file:///directory`, or `s3://bucket/prefix` (the prefix may be left out). Unset is `objects` in `data_dir`.
+        /// Object store: `file:///directory`, or `s3://bucket/prefix` with an optional prefix. Defaults to `objects` in `data_dir`.
         pub url: Option<String>,
-        /// Free space on the disk below which pushes are refused with 503. Larger keeps more room for flushing and compaction, smaller lets the disk fill further.
+        /// Free disk space below which pushes get 503. It reserves space for flushing and compaction.
         pub free_space_floor: ByteSize,
-        /// Most bytes of the cache of data objects in `data_dir`, in front of a remote store. Unset is a quarter of the disk, at most 50GB. Larger asks the store for
-        /// less; the cache gives way before `free_space_floor` is reached.
+        /// Maximum size of the disk cache for bucket objects, in `data_dir`. Defaults to a quarter of the disk, at most 50GB. Larger means
+        /// fewer bucket reads. The cache shrinks before `free_space_floor` is reached.
         pub cache_size: Option<ByteSize>,
-        /// Stored bytes of a tenant's day that are joined and uploaded as one object, in front of a remote store. Default: a thirty-second of `memory_limit`, at most
-        /// 64MB, for `skald-ingester` 8MB. Larger makes fewer objects and requests, and takes three times as much memory.
+        /// Stored size at which the queued objects of a tenant's day are joined and uploaded to the bucket. Default: 1/32 of
+        /// `memory_limit`, at most 64MB (8MB for `skald-ingester`). Larger means fewer objects and requests, but uploads need three times
+        /// this size in memory.
         pub upload_target_size: ByteSize,
-        /// Longest time that flushed entries wait on the local disk to be uploaded with others. Shorter loses less when the disk is lost, for more requests.
+        /// Maximum time that flushed entries wait on the local disk before upload. Shorter loses less data in a disk failure, but makes
+        /// more requests.
         pub upload_max_delay: Duration,
         /// S3 and what speaks its protocol, where `storage.url` is `s3://…`.
         pub s3: S3Config,
@@ -169,33 +175,40 @@ settings! {
 }
 
 settings! {
-    /// S3 and what speaks its protocol, where `storage.url` is `s3://…`. Credentials are never part of the configuration: they come from the environment, a profile, or the machine's role ([storage](storage.md)).
+    /// Settings for an `s3://…` store. Credentials are not configured here: they come from the environment, a profile or the instance role
+    /// ([storage](storage.md)).
     pub struct S3Config {
-        /// Address of the server, such as `https://s3.example.com` or `http://127.0.0.1:9000`. Unset is that of `AWS_ENDPOINT_URL_S3` or `AWS_ENDPOINT_URL`, else Amazon's for the region.
+        /// Server URL, such as `https://s3.example.com` or `http://127.0.0.1:9000`. Defaults to `AWS_ENDPOINT_URL_S3`, then
+        /// `AWS_ENDPOINT_URL`, then Amazon's endpoint for the region.
         pub endpoint: Option<String>,
-        /// Region of the bucket. Unset is that of `AWS_REGION`, the profile or the machine; with an `endpoint` and none of these, `us-east-1`.
+        /// Bucket region. Defaults to `AWS_REGION`, the profile or the instance metadata. With a custom `endpoint`, the fallback is
+        /// `us-east-1`.
         pub region: Option<String>,
-        /// Whether the bucket stands in the path of requests, not in the host name. Unset is on with an endpoint of one's own, off with Amazon's.
+        /// Whether the bucket name goes in the URL path instead of the host name. Defaults to on for a custom endpoint and off for Amazon.
         pub force_path_style: Option<bool>,
-        /// Longest time that one request may take with its body, up to 128 MiB. Shorter notices a dead store sooner, longer lets large objects through a slow line.
+        /// Timeout for one request, including a body of up to 128 MiB. Shorter detects an outage sooner; longer allows large objects on a
+        /// slow link.
         pub request_timeout: Duration,
-        /// Longest time for a connection to be made. Shorter notices a dead store sooner.
+        /// Timeout for opening a connection. Shorter detects an outage sooner.
         pub connect_timeout: Duration,
-        /// Dollars for 1,000 requests that put, copy or list; for the metric of what the requests cost. The default is that of S3 Standard.
+        /// Dollars per 1,000 put, copy or list requests, for the cost metric. The default is the S3 Standard price.
         pub put_price: f64,
-        /// Dollars for 1,000 requests that get; for the metric of what the requests cost. The default is that of S3 Standard.
+        /// Dollars per 1,000 get requests, for the cost metric. The default is the S3 Standard price.
         pub get_price: f64,
     }
 }
 
 settings! {
-    /// Taking pushes.
+    /// Receiving pushes.
     pub struct DistributorConfig {
-        /// Largest body of a push as it comes. Default: a twentieth of `memory_limit`, at most 100MB. Larger takes bigger batches, and memory for each.
+        /// Maximum size of a push body as sent. Default: a twentieth of `memory_limit`, at most 100MB. Larger allows bigger batches and
+        /// uses more memory.
         pub max_recv_msg_size: ByteSize,
-        /// Largest body of a push once decompressed, at most 2GB; what stops a decompression bomb. Default: an eighth of `memory_limit`, at most 512MB. Larger takes better compressed batches, and memory for each.
+        /// Maximum size of a decompressed push body, up to 2GB; protects against decompression bombs. Default: an eighth of `memory_limit`,
+        /// at most 512MB. Larger allows bigger batches and uses more memory.
         pub max_decompressed_size: ByteSize,
-        /// Bytes of all pushes in progress; more are refused with 503. Default: a fifth of `memory_limit`, at most 2GB. Larger takes more pushes at once.
+        /// Maximum total size of pushes in progress; further pushes get 503. Default: a fifth of `memory_limit`, at most 2GB. Larger allows
+        /// more concurrent pushes.
         pub max_inflight_bytes: ByteSize,
         /// What is the same for the OpenTelemetry logs of all tenants.
         pub otlp_config: OtlpDefaults,
@@ -203,9 +216,10 @@ settings! {
 }
 
 settings! {
-    /// What is the same for the OpenTelemetry logs of all tenants; what tenants may set is `limits_config.otlp_config`.
+    /// OpenTelemetry log settings for all tenants. Per-tenant settings are in `limits_config.otlp_config`.
     pub struct OtlpDefaults {
-        /// Attributes of resources that become labels of the stream, unless a tenant has `ignore_defaults`. More labels make more, smaller streams.
+        /// Resource attributes that become stream labels, unless a tenant sets `ignore_defaults`. More labels mean more and smaller
+        /// streams.
         pub default_resource_attributes_as_index_labels: Vec<String>,
     }
 }
@@ -213,10 +227,10 @@ settings! {
 settings! {
     /// Keeping and flushing recent entries.
     pub struct IngesterConfig {
-        /// Memory for entries that are not yet in data objects; over it generations are sealed early, then pushes are refused with 503. Default: a quarter of
-        /// `memory_limit`, at most 8GB. Larger rides out a slow disk or store for longer.
+        /// Memory for unflushed entries. When it runs out, generations are sealed early, and then pushes get 503. Default: a quarter of
+        /// `memory_limit`, at most 8GB. Larger tolerates a slow disk or store for longer.
         pub memory_budget: ByteSize,
-        /// When the entries in memory become data objects.
+        /// When in-memory entries are flushed to data objects.
         pub generation: GenerationConfig,
         /// The write-ahead log.
         pub wal: WalConfig,
@@ -224,14 +238,14 @@ settings! {
 }
 
 settings! {
-    /// When the entries in memory become data objects.
+    /// When in-memory entries are flushed to data objects.
     pub struct GenerationConfig {
-        /// Raw size at which a generation is sealed, at most 1GB; one push may overshoot it. Larger writes fewer, larger objects and replays longer. Default: 48MB, for
-        /// `skald-ingester` 128MB, less where the memory budget is small.
+        /// Uncompressed size at which a generation is sealed, up to 1GB; one push may overshoot it. Larger means fewer, larger objects and
+        /// a longer replay. Default: 48MB (128MB for `skald-ingester`), or less with a small memory budget.
         pub target_size: ByteSize,
         /// Age at which a generation is sealed. Shorter frees memory and WAL sooner, longer writes fewer, larger objects.
         pub max_age: Duration,
-        /// Sealed generations that may wait in memory to be flushed before pushes are refused with 503. More rides out a slow disk, and takes memory.
+        /// Maximum sealed generations waiting to be flushed before pushes get 503. Higher tolerates a slow disk, but uses more memory.
         pub max_sealed: usize,
     }
 }
@@ -239,11 +253,11 @@ settings! {
 settings! {
     /// The write-ahead log.
     pub struct WalConfig {
-        /// Directory of the log. Unset is `wal` in `storage.data_dir`. A disk of its own keeps other writes from delaying pushes.
+        /// WAL directory. Defaults to `wal` in `storage.data_dir`. A dedicated disk keeps other writes from delaying pushes.
         pub dir: Option<PathBuf>,
-        /// Size at which a segment file is followed by the next. Larger makes fewer files, smaller loses less to an error on one.
+        /// Size at which a new segment file is started. Larger means fewer files; smaller loses less if a file is damaged.
         pub segment_size: ByteSize,
-        /// Size of all segments at which pushes are refused with 503. Larger rides out a longer outage of the object store, and replays longer.
+        /// Total WAL size at which pushes get 503. Larger tolerates failing flushes for longer, but lengthens replay.
         pub max_size: ByteSize,
     }
 }
@@ -255,29 +269,33 @@ settings! {
         pub multi_tenant_queries_enabled: bool,
         /// Whether the header `X-Loki-Query-Limits` may tighten the limits of a query.
         pub per_request_limits_enabled: bool,
-        /// Queries that run at a time. With `auth_enabled` one place of several is kept for tenants that run nothing. More shares the processor and the memory budget among more.
+        /// Maximum concurrent queries, which share the CPU and `memory_budget`. With `auth_enabled` and more than one slot, one is reserved
+        /// for tenants with no running query.
         pub max_concurrent: usize,
-        /// Queries of a tenant that may wait to run; more are refused with 429, as are those that wait while all that wait hold a quarter of `memory_budget`. Longer queues
-        /// answer later instead of refusing.
+        /// Maximum queued queries per tenant. Further queries get 429, as they do once all queued queries use a quarter of `memory_budget`.
+        /// A longer queue trades rejections for latency.
         pub max_queued_per_tenant: usize,
-        /// Queries that take longer are logged as warnings, with what each ingester and the store took of it, as are those that fail; 0 is those that fail alone. Shorter
-        /// finds more of what is slow.
+        /// Queries slower than this, and failed ones, are logged as warnings with the time spent on each ingester and the store. 0 logs
+        /// only failed ones.
         pub log_queries_longer_than: Duration,
-        /// Longest time that a live tail may last. Shorter frees the connections of clients that forgot theirs sooner.
+        /// Maximum duration of a live tail. Shorter closes forgotten tails sooner.
         pub tail_max_duration: Duration,
-        /// Memory of all running queries. Default: a fifth of `memory_limit`, at most 8GB. Larger lets more big queries run at once.
+        /// Memory for all running queries. Default: a fifth of `memory_limit`, at most 8GB. Larger lets more big queries run at once.
         pub memory_budget: ByteSize,
-        /// Memory of one query, which fails with the reason beyond it. Default: half of `memory_budget`. Larger answers bigger queries and lets one crowd out others.
+        /// Memory for one query; a query that needs more fails. Default: half of `memory_budget`. Larger allows bigger queries, but lets
+        /// one crowd out others.
         pub query_memory_budget: ByteSize,
-        /// Cache of index files and of the footers of data objects, a half each. Default: a twentieth of `memory_limit`, at most 1GB. Larger opens them without reading.
+        /// Cache for index files and object footers, half for each. Default: a twentieth of `memory_limit`, at most 1GB. Larger means fewer
+        /// reads from the store.
         pub footer_cache_size: ByteSize,
-        /// Cache of filter pages. Default: a twentieth of `memory_limit`, at most 2GB. Larger finds needles in more data without reading filters.
+        /// Cache for filter pages. Default: a twentieth of `memory_limit`, at most 2GB. Larger speeds up searches for rare strings over
+        /// more data.
         pub filter_cache_size: ByteSize,
-        /// Cache of what metric queries counted over data objects; 0 keeps nothing. Default: a twentieth of `memory_limit`, at most 1GB. Larger refreshes more, and longer, dashboards
-        /// without counting again.
+        /// Cache for per-object results of metric queries; 0 disables it. Default: a twentieth of `memory_limit`, at most 1GB. Larger
+        /// speeds up more dashboards and longer ranges.
         pub result_cache_size: ByteSize,
-        /// In a cluster: bytes of lines that a metric query must read of one data object before the querier that caches this object counts them.
-        /// Less spreads more queries, at the cost of more calls.
+        /// In a cluster, a metric query that reads at least this many line bytes from an object delegates it to the querier that caches it.
+        /// Lower distributes more queries, but makes more calls.
         pub fragment_min_size: ByteSize,
     }
 }
@@ -290,25 +308,26 @@ settings! {
         /// Whether merged objects store their lines as columns, which are smaller and faster to query. Switch it off while a release that cannot read
         /// columns uses the same store.
         pub columnar_lines: bool,
-        /// Data objects of a tenant's day that the day's index does not cover, from which on it is built anew; 64MiB of them, or two of a day that is over, suffice as well. Fewer lets
-        /// queries open fewer footers; more writes the index less often.
+        /// Number of unindexed objects in a tenant's day that triggers an index build. 64MiB of them also does, or two for a past day.
+        /// Lower means fewer footer reads; higher means fewer index writes.
         pub index_min_objects: usize,
-        /// Size of all data objects above which the oldest days are removed, whatever the tenants' `retention_period`. Unset removes nothing for its size.
+        /// Total size of data objects above which the oldest days are removed, regardless of `retention_period`. Unset is no limit.
         pub retention_size: Option<ByteSize>,
-        /// Time for which the files of what retention removed are kept, so that `skald fsck --undelete` can bring them back. Longer needs more room; on a disk that is nearly full
-        /// they go at once.
+        /// How long expired files are kept so that `skald fsck --undelete` can restore them. Longer needs more space. On a nearly full disk
+        /// they are deleted immediately.
         pub retention_delete_delay: Duration,
-        /// Time for which a delete request can be cancelled. Queries leave its lines out at once; they are taken out of the store after this.
+        /// How long a delete request can be cancelled. Its lines are hidden from queries immediately, and removed from storage after this
+        /// period.
         pub delete_request_cancel_period: Duration,
     }
 }
 
 settings! {
-    /// Limits of single tenants, from a file that may change at any time.
+    /// Per-tenant limit overrides, reloaded at runtime.
     pub struct RuntimeConfig {
         /// YAML file with `overrides: {tenant: {limit: value}}`. A relative path is relative to the configuration file.
         pub file: Option<PathBuf>,
-        /// Time between looks at the file. Shorter puts changes into force sooner.
+        /// How often the file is checked for changes.
         pub period: Duration,
     }
 }
@@ -329,7 +348,7 @@ pub enum LogLevel {
     Error,
 }
 
-/// Form of log messages.
+/// Format of log messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {

@@ -7,33 +7,33 @@ use std::sync::Arc;
 use std::time::Duration;
 
 settings! {
-    /// Limits of one tenant. Names and defaults are those of Loki's `limits_config`.
+    /// Per-tenant limits, with the names and defaults of Loki's `limits_config`.
     pub struct Limits {
-        /// Bytes a second that a tenant may push, in MiB.
+        /// Ingestion rate limit, in MiB per second.
         pub ingestion_rate_mb: f64,
-        /// Bytes that a tenant may push at once, in MiB; a larger request can never pass.
+        /// Ingestion burst size, in MiB. A larger request is always rejected.
         pub ingestion_burst_size_mb: f64,
         /// Longest label name in bytes.
         pub max_label_name_length: usize,
         /// Longest label value in bytes.
         pub max_label_value_length: usize,
-        /// Most labels of a stream, `service_name` not counted.
+        /// Maximum labels per stream, excluding `service_name`.
         pub max_label_names_per_series: usize,
         /// Whether entries older than `reject_old_samples_max_age` are refused.
         pub reject_old_samples: bool,
-        /// Age from which entries are refused.
+        /// Maximum age of an accepted entry.
         pub reject_old_samples_max_age: Duration,
-        /// How far in the future an entry may lie.
+        /// How far in the future a timestamp may be.
         pub creation_grace_period: Duration,
         /// Longest line; 0 is no limit.
         pub max_line_size: ByteSize,
-        /// Cut longer lines instead of refusing them.
+        /// Truncate longer lines instead of rejecting them.
         pub max_line_size_truncate: bool,
-        /// Put at the end of a line that was cut; counts towards the limit.
+        /// Suffix for truncated lines; counts towards the limit.
         pub max_line_size_truncate_identifier: String,
-        /// Move an entry that has the timestamp of the one before it and another line 1 ns on.
+        /// Add 1 ns to an entry that has the same timestamp as the previous one but a different line.
         pub increment_duplicate_timestamp: bool,
-        /// Labels from which `service_name` is taken, first non-empty first; empty switches it off.
+        /// Labels to derive `service_name` from; the first non-empty one is used. An empty list disables this.
         pub discover_service_name: Vec<String>,
         /// Whether `detected_level` is added to entries.
         pub discover_log_levels: bool,
@@ -43,35 +43,35 @@ settings! {
         pub log_level_from_json_max_depth: i64,
         /// Whether entries may carry structured metadata.
         pub allow_structured_metadata: bool,
-        /// Most bytes of structured metadata of an entry.
+        /// Maximum size of structured metadata per entry.
         pub max_structured_metadata_size: ByteSize,
-        /// Most pairs of structured metadata of an entry.
+        /// Maximum structured metadata pairs per entry.
         pub max_structured_metadata_entries_count: usize,
-        /// Until when (RFC 3339) pushes are refused.
+        /// Reject pushes until this time (RFC 3339).
         pub block_ingestion_until: Option<String>,
-        /// Status of refused pushes; 200 drops them silently.
+        /// HTTP status for blocked pushes; 200 drops them silently.
         pub block_ingestion_status_code: u16,
         /// Labels that every stream must have.
         pub enforced_labels: Vec<String>,
         /// What becomes of the attributes of OpenTelemetry logs.
         pub otlp_config: OtlpConfig,
-        /// Most streams of a tenant in memory of one ingester; 0 is no limit.
+        /// Maximum active streams per ingester; 0 is no limit.
         pub max_streams_per_user: usize,
-        /// Most streams of a tenant in memory of all ingesters; 0 is no limit.
+        /// Maximum active streams across all ingesters; 0 is no limit.
         pub max_global_streams_per_user: usize,
-        /// Bytes a second of one stream.
+        /// Rate limit per stream, in bytes per second.
         pub per_stream_rate_limit: ByteSize,
-        /// Bytes of one stream at once.
+        /// Burst size per stream.
         pub per_stream_rate_limit_burst: ByteSize,
         /// Loki's automatic sharding of streams; here it decides only whether a stream's part of a push is refused as a whole.
         pub shard_streams: ShardStreams,
-        /// How far behind the newest entry of its stream an entry may lie.
+        /// How much older an entry may be than the newest entry of its stream.
         pub out_of_order_time_window: Duration,
-        /// Most lines that a log query may ask for; 0 is no limit.
+        /// Maximum `limit` of a log query; 0 is no limit.
         pub max_entries_limit_per_query: usize,
-        /// Most series in the answer to a metric query.
+        /// Maximum series returned by a metric query.
         pub max_query_series: usize,
-        /// Longest span of a query; 0 is no limit.
+        /// Maximum time range of a query; 0 is no limit.
         pub max_query_length: Duration,
         /// How far back a query may look; 0 is no limit.
         pub max_query_lookback: Duration,
@@ -79,56 +79,57 @@ settings! {
         pub max_query_range: Duration,
         /// Longest time a query may take.
         pub query_timeout: Duration,
-        /// Most matchers in a selector.
+        /// Maximum matchers per selector.
         pub max_streams_matchers_per_query: usize,
-        /// Most bytes a query may read; 0 is no limit.
+        /// Maximum bytes read by a query; 0 is no limit.
         pub max_query_bytes_read: ByteSize,
-        /// Most bytes that one querier may read for a query; 0 is no limit.
+        /// Maximum bytes read by one querier for a query; 0 is no limit.
         pub max_querier_bytes_read: ByteSize,
-        /// Loki's parts of a query at a time; here only 0 has a meaning: it switches queries off.
+        /// 0 disables queries, as in Loki. Other values have no effect.
         pub max_query_parallelism: usize,
-        /// As `max_query_parallelism`: 0 switches queries off.
+        /// 0 disables queries, like `max_query_parallelism`.
         pub tsdb_max_query_parallelism: usize,
-        /// Queries that are refused, as a list of rules with `pattern` (the whole query, or with `regex: true` a regular expression found in it), `hash` (FNV-1a,
-        /// 32 bits, of the query's text; the query log shows it), `types` (of `metric`, `filter` for log queries with stages, `limited` for those without) and
-        /// `query_tags` (names, and regular expressions of their whole values). What a rule names must all hold.
+        /// Rules for rejecting queries. A query must match every field that a rule sets: `pattern` (the exact query, or an unanchored
+        /// regular expression with `regex: true`), `hash` (32-bit FNV-1a of the query text, shown in the query log), `types` (`metric`,
+        /// `filter` for log queries with stages, `limited` for those without) and `query_tags` (tag names with anchored regular expressions
+        /// for their values).
         pub blocked_queries: Vec<BlockedQuery>,
-        /// Matchers that every selector must have.
+        /// Labels that every selector must match on.
         pub required_labels: Vec<String>,
-        /// Fewest matchers in a selector; 0 is no limit.
+        /// Minimum matchers per selector; 0 is no limit.
         pub minimum_labels_number: usize,
-        /// Aggregations that may be approximate. Only `approx_topk` means something here: it is refused unless it is listed; its answers are exact.
+        /// List `approx_topk` to enable that function, whose results are exact in Skald. Other values have no effect.
         pub shard_aggregations: Vec<String>,
-        /// Whether the volume endpoints answer.
+        /// Whether the volume endpoints are enabled.
         pub volume_enabled: bool,
-        /// Most series in a volume answer.
+        /// Maximum series in a volume response.
         pub volume_max_series: usize,
-        /// Most live tails at once.
+        /// Maximum concurrent live tails.
         pub max_concurrent_tail_requests: usize,
-        /// Age from which entries are removed; 0 keeps them for ever. Whole hours.
+        /// How long entries are kept, in whole hours; 0 keeps them forever.
         pub retention_period: Duration,
-        /// Other periods for some streams, as a list of rules with `selector`, `priority` and `period` (whole hours). Of several rules for a stream the one with the highest priority
-        /// counts, then the one with the shortest period.
+        /// Per-stream retention rules, each with `selector`, `priority` and `period` (whole hours). If several match, the highest priority
+        /// wins, then the shortest period.
         pub retention_stream: Vec<StreamRetention>,
         /// Size of the tenant's data objects above which its oldest days are removed; 0 is no limit. Today is never removed, and days under a legal hold do not count.
         pub retention_size: ByteSize,
-        /// Most rules of a group that a client sets; 0 is no limit.
+        /// Maximum rules per group set through the API; 0 is no limit.
         pub ruler_max_rules_per_rule_group: usize,
-        /// Most rulers that share the tenant's groups; 0 is all.
+        /// Maximum rulers that share the tenant's groups; 0 is all.
         pub ruler_tenant_shard_size: usize,
         /// The tenant's own Alertmanagers.
         pub ruler_alertmanager_config: Option<AlertmanagerConfig>,
         /// Whether the tenant's recorded samples are discarded.
         pub ruler_remote_write_disabled: bool,
-        /// Keys that replace those of the client of the same name in `ruler.remote_write.clients`, or further clients.
+        /// Overrides for the clients in `ruler.remote_write.clients`, by name, or additional clients.
         pub ruler_remote_write_config: BTreeMap<String, Written>,
-        /// Timeout of the query of a rule; 0 is `query_timeout`.
+        /// Timeout for a rule's query; 0 uses `query_timeout`.
         pub ruler_remote_evaluation_timeout: Duration,
-        /// Most bytes of labels and values that the query of a rule may return; 0 is no limit.
+        /// Maximum size of the labels and values returned by a rule's query; 0 is no limit.
         pub ruler_remote_evaluation_max_response_size: ByteSize,
         /// No effect: unsent samples are always sent after a restart.
         pub ruler_enable_wal_replay: Ignored,
-        /// Most groups of rules that clients set; 0 is no limit.
+        /// Maximum rule groups set through the API; 0 is no limit.
         pub ruler_max_rule_groups_per_tenant: usize,
         /// Whether the tenant may delete lines: `disabled`, `filter-only` (queries leave them out, the store keeps them) or `filter-and-delete`.
         pub deletion_mode: String,
@@ -138,7 +139,7 @@ settings! {
 settings! {
     /// Loki's `shard_streams` block.
     pub struct ShardStreams {
-        /// Whether a stream's part of a push is refused as a whole by the per-stream rate.
+        /// Whether the per-stream rate limit rejects all of a stream's entries in a push together, instead of one by one.
         pub enabled: bool,
     }
 }

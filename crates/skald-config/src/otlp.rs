@@ -5,25 +5,25 @@ use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
 
 settings! {
-    /// What becomes of the attributes of OpenTelemetry logs. Of several rules that name an attribute the first counts; without one it becomes structured metadata.
+    /// How OpenTelemetry log attributes are stored. The first matching rule applies. Attributes that match none become structured metadata.
     #[derive(Default)]
     pub struct OtlpConfig {
         /// Attributes of resources.
         pub resource_attributes: OtlpResourceAttributes,
         /// Rules for the attributes of instrumentation scopes, which cannot become labels.
         pub scope_attributes: Vec<AttributeRule>,
-        /// Rules for the attributes of log records. Each value of an `index_label` makes a stream of its own.
+        /// Rules for log record attributes. Each value of an `index_label` creates a separate stream.
         pub log_attributes: Vec<AttributeRule>,
-        /// Whether the severity, as the source says it, is a label too.
+        /// Whether the record's severity text also becomes a label.
         pub severity_text_as_label: bool,
     }
 }
 
 settings! {
-    /// Attributes of the resources of OpenTelemetry logs.
+    /// Resource attributes of OpenTelemetry logs.
     #[derive(Default)]
     pub struct OtlpResourceAttributes {
-        /// Whether `distributor.otlp_config.default_resource_attributes_as_index_labels` is left aside.
+        /// Whether to ignore `distributor.otlp_config.default_resource_attributes_as_index_labels`.
         pub ignore_defaults: bool,
         /// Rules for attributes that are not among those defaults.
         pub attributes_config: Vec<AttributeRule>,

@@ -9,15 +9,16 @@ const INTRODUCTION: &str = "\
 
 <!-- Rendered from the doc comments of skald-config; do not edit. `SKALD_WRITE_REFERENCE=1 cargo test -p skald-config reference` renders it again. -->
 
-Values come from the defaults, then the YAML file, then the environment, then flags; the later one wins. A variable is the key in capitals after `SKALD_`,
-with `__` between levels: `server.http_listen_port` is `SKALD_SERVER__HTTP_LISTEN_PORT`. Keys that Loki has mean what they mean there.
+Settings come from the defaults, the YAML file, the environment and flags; later sources win. A key's environment variable is `SKALD_` \
+plus the key in upper case, with `__` between levels: `server.http_listen_port` is `SKALD_SERVER__HTTP_LISTEN_PORT`. Keys shared with \
+Loki have the same meaning.
 
-Unknown keys and wrong values are refused, each with its place in the file. `skald config` prints the configuration in force; a running process does
-so at `/config`, `/config?mode=diff` (what differs from the defaults) and `/config?mode=defaults`.
+Unknown keys and invalid values are errors, reported with their location. `skald config` prints the effective configuration. A running \
+process serves it at `/config`, `/config?mode=diff` (non-default values) and `/config?mode=defaults`.
 
-Sizes are written `256KB`, `1GB` or `64MiB` (all powers of 1024) or as a number of bytes, durations `30s`, `1h30m`, `7d` or `1w`. Defaults that are shares of
-`memory_limit` are shown for `skald serve` with 4GB. In a cluster a distributor and an ingester have twice these shares for their own part, a querier one and a half, and half of them for what
-others do.
+Write sizes as `256KB`, `1GB`, `64MiB` (all powers of 1024) or a number of bytes, and durations as `30s`, `1h30m`, `7d` or `1w`. \
+Defaults derived from `memory_limit` are shown for `skald serve` with 4GB. In a cluster, distributors and ingesters get twice these \
+shares for their own role, and queriers 1.5 times. Their shares for other roles are halved.
 ";
 
 /// The Markdown of `docs/configuration.md`.

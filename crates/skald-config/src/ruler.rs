@@ -38,17 +38,17 @@ settings! {
         pub enabled_tenants: String,
         /// Comma-separated tenants whose rules are not evaluated.
         pub disabled_tenants: String,
-        /// Interval of groups that set none. Shorter alerts sooner and queries more.
+        /// Default evaluation interval for groups. Shorter alerts sooner, but runs more queries.
         pub evaluation_interval: Duration,
-        /// How often changed rules are looked for.
+        /// How often to check for changed rules.
         pub poll_interval: Duration,
-        /// `query_offset` of groups that set none. Longer sees more late lines and alerts later.
+        /// Default `query_offset` for groups. Longer includes more late lines, but delays alerts.
         pub query_offset: Duration,
-        /// Longest that an evaluation waits for streams whose newest entry is older than the evaluation time; 0 turns the watermark off.
+        /// Maximum time an evaluation waits for streams whose newest entry is older than the evaluation time; 0 disables the watermark.
         pub watermark_max_wait: Duration,
-        /// Most missed evaluations of a group that are run late. Higher closes longer gaps and queries more after an outage.
+        /// Maximum missed evaluations of a group to run late. Higher fills longer gaps, but runs more queries after an outage.
         pub max_catch_up: usize,
-        /// Longest gap in the evaluations of a group after which pending alerts keep their start.
+        /// Maximum gap between a group's evaluations that does not reset its pending alerts.
         pub for_outage_tolerance: Duration,
         /// Time after which an unchanged alert is sent again.
         pub resend_delay: Duration,
@@ -62,7 +62,7 @@ settings! {
         pub alertmanager_client: AlertmanagerClient,
         /// Applied to alerts after `external_labels`.
         pub alert_relabel_configs: Vec<Written>,
-        /// Most alerts of a tenant that wait for one Alertmanager URL; beyond it the oldest are dropped.
+        /// Maximum queued alerts per tenant and Alertmanager URL. The oldest are dropped first.
         pub notification_queue_capacity: usize,
         /// Timeout of a request to Alertmanager.
         pub notification_timeout: Duration,
@@ -72,9 +72,9 @@ settings! {
         pub remote_write: RemoteWriteConfig,
         /// URL of Grafana, for a link in each alert that shows its query.
         pub external_url: String,
-        /// UID of the data source there.
+        /// UID of the Grafana data source for that link.
         pub datasource_uid: String,
-        /// Labels that all alerts and recorded series get.
+        /// Labels added to all alerts and recorded series.
         pub external_labels: BTreeMap<String, String>,
         /// No effect: missed evaluations are caught up instead.
         pub for_grace_period: Ignored,

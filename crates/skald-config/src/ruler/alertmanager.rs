@@ -30,15 +30,15 @@ settings! {
     pub struct AlertmanagerClient {
         /// User for basic authentication. One in the URL wins.
         pub basic_auth_username: String,
-        /// Its password.
+        /// Password for basic authentication.
         pub basic_auth_password: String,
         /// Scheme of the `Authorization` header; empty is `Bearer`.
         pub r#type: String,
-        /// Token of that header.
+        /// Token for the `Authorization` header.
         pub credentials: String,
         /// File with the token.
         pub credentials_file: String,
-        /// PEM file with the trusted CAs; empty is those of the system.
+        /// PEM file with the trusted CAs. Defaults to the system's.
         pub tls_ca_path: String,
         /// PEM file with the client certificate.
         pub tls_cert_path: String,
