@@ -1,11 +1,11 @@
-# The verbs of this project. `make help` lists them.
+# `make help` lists the targets.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 CARGO ?= cargo
 
 .PHONY: help run run-agent cluster chaos check test sim kubernetes fuzz props bench yardstick docs proto deny package images helm-check helm-e2e
 
-help: ## List the verbs.
+help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
 
 run: ## Build and start `skald serve`: one process, files in ./data, port 3100.
@@ -14,7 +14,7 @@ run: ## Build and start `skald serve`: one process, files in ./data, port 3100.
 	@[ -t 2 ] || printf '%s\n' "push: target/release/skald push --label job=demo FILE" "ask:  target/release/skald query '{job=\"demo\"}'"
 	target/release/skald serve
 
-run-agent: ## Build and start `skald-agent`: the logs of this machine (files, and the journal where there is one) into a running `skald serve`.
+run-agent: ## Build and start `skald-agent`, which sends this machine's log files and journal to a running `skald serve`.
 	$(CARGO) build --release --bin skald-agent
 	@mkdir -p agent-data
 	@# The journal comes last in the file; without its reader only files are left.
@@ -22,13 +22,13 @@ run-agent: ## Build and start `skald-agent`: the logs of this machine (files, an
 	@printf '%s\n' "watch: http://127.0.0.1:9080/targets" "ask:   target/release/skald query '{job=~\"varlogs|systemd-journal\"}'"
 	target/release/skald-agent -config.file=agent-data/agent.yaml
 
-cluster: ## Build and start a cluster on this machine, to try out: etcd, S3, three ingesters, two distributors, two queriers, a compactor. Ctrl-C stops it.
+cluster: ## Build and start a local cluster: etcd, S3, three ingesters, two distributors, two queriers, a ruler and a compactor. Ctrl-C stops it.
 	scripts/s3-server.sh > /dev/null
 	scripts/etcd.sh > /dev/null
 	$(CARGO) build --release -p skald -p skald-cluster -p integration-tests --bins
 	target/release/cluster
 
-chaos: ## Kill, freeze and cut off processes of a cluster on this machine while it is used (MINUTES=n, SEED=n; EARLIER=folder with programs of another release, which take turns with these); fails when an acknowledged line is missing and nothing says so.
+chaos: ## Kill, freeze and partition a local cluster under load; fails if an acknowledged line is silently missing (MINUTES=n, SEED=n, EARLIER=folder with another release's binaries to mix in).
 	scripts/s3-server.sh > /dev/null
 	scripts/etcd.sh > /dev/null
 	$(CARGO) build --release -p skald -p skald-cluster -p integration-tests --bins
@@ -41,7 +41,7 @@ check: ## Format, clippy with warnings denied, docs, dependency policy, Python s
 	scripts/deny.sh
 	scripts/python-lint.sh
 
-test: ## Every test: unit, property, golden, fault, end-to-end on the real binaries, a real S3 server, a real etcd and real exporters (installed below .tools), the package, and the chart.
+test: ## Run all tests: unit, property, golden, fault, end-to-end, package and chart. Installs an S3 server, etcd and exporters into .tools.
 	scripts/s3-server.sh > /dev/null
 	@scripts/etcd.sh > /dev/null || echo "there is no etcd here: tests of the cluster are skipped"
 	scripts/otlp-exporter.sh > /dev/null
@@ -55,46 +55,46 @@ test: ## Every test: unit, property, golden, fault, end-to-end on the real binar
 sim: ## Long crash simulations: power cuts and kills over many seeds (SEEDS=n).
 	SKALD_SIM_SEEDS=$(or $(SEEDS),2000) $(CARGO) test --release -p skald-sim -p skald-wal -p skald-store
 
-kubernetes: ## Discovery of targets against a real kube-apiserver, built below .tools from its sources (Go 1.26, about ten minutes the first time).
+kubernetes: ## Test target discovery against a real kube-apiserver, built from source into .tools (Go 1.26, about ten minutes the first time).
 	SKALD_KUBERNETES_API=$$(scripts/kubernetes-api.sh) $(CARGO) test -p skald-discovery --test kubernetes_api -- --ignored --nocapture
 
-fuzz: ## Damaged inputs for every decoder and parser (CASES=n of each, TARGET=name, SEED=n, FIRST=n); docs/testing.md has more.
+fuzz: ## Fuzz every decoder and parser (CASES=n per target, TARGET=name, SEED=n, FIRST=n); see docs/testing.md.
 	RUST_BACKTRACE=$(or $(RUST_BACKTRACE),0) $(CARGO) run --quiet -p skald-fuzz -- --cases $(or $(CASES),20000) --seed $(or $(SEED),$$RANDOM) --first $(or $(FIRST),0) $(if $(TARGET),--target $(TARGET))
 
-props: ## Long runs of the property tests that stand beside the code (CASES=n).
+props: ## Run the property tests with many more cases (CASES=n).
 	SKALD_FUZZ_CASES=$(or $(CASES),100000) $(CARGO) test --release --workspace --lib --test damage -- --nocapture
 
 bench: ## Micro-benchmarks.
 	$(CARGO) bench --workspace
 
-yardstick: ## A whole process beside VictoriaLogs 1.52.2 (needs Go): load, memory, disk and questions, as tables; LOGS=folder with files *.log, such as LogHub's.
+yardstick: ## Benchmark ingestion, memory, disk and queries against VictoriaLogs 1.52.2 (needs Go; LOGS=folder of *.log files, such as LogHub's).
 	@[ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }
 	GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
 	$(CARGO) build --release -p skald -p integration-tests --bin skald --bin yardstick
 	target/release/yardstick "$(LOGS)" --merged --megabytes $(or $(MEGABYTES),256) --victoria-logs .tools/bin/victoria-logs
 
-docs: ## Write docs/configuration.md anew and build the API documentation.
+docs: ## Regenerate docs/configuration.md and build the API documentation.
 	SKALD_WRITE_REFERENCE=1 $(CARGO) test -p skald-config reference
 	$(CARGO) doc --workspace --no-deps
 
-proto: ## Write the code of proto/ anew, into crates/skald-proto/src/generated.
+proto: ## Regenerate crates/skald-proto/src/generated from proto/.
 	SKALD_WRITE_PROTO=1 $(CARGO) test -p skald-proto --test generated
 
-deny: ## Dependency policy alone.
+deny: ## Check only the dependency policy.
 	scripts/deny.sh
 
-package: ## A Debian package and a tarball of the server and the agent, in target/package.
+package: ## Build a Debian package and a tarball of the server and the agent, in target/package.
 	$(CARGO) build --release --bin skald --bin skald-agent
 	scripts/package.sh $(or $(CARGO_TARGET_DIR),target)/release target/package
 
-images: ## A container image of all programs, target/images/skald.tar: compiled in a container by docker or podman, which then know it as skald/skald; else here.
+images: ## Build the container image target/images/skald.tar. With docker or podman, compiles in a container and tags skald/skald; otherwise compiles on the host.
 	@if docker info > /dev/null 2>&1 || command -v podman > /dev/null; then scripts/images.sh target/images/skald.tar; \
 	else $(CARGO) build --release -p skald -p skald-cluster -p skald-agent --bins && scripts/images.sh target/images/skald.tar $(or $(CARGO_TARGET_DIR),target)/release; fi
 
-helm-check: ## The chart without a cluster: schemas, configuration, alerts, wrong values.
+helm-check: ## Check the chart without a cluster: schemas, configuration, alerts, invalid values.
 	$(CARGO) build -p skald -p skald-cluster -p skald-agent -p integration-tests --bins
 	scripts/helm-check.sh $(or $(CARGO_TARGET_DIR),target)/debug
 
-helm-e2e: ## The chart in a real cluster of three nodes on this machine (needs root and micromamba), or that of KUBECONFIG with the values of the file VALUES: install, upgrade and kill under load.
+helm-e2e: ## Test chart installs, upgrades and kills under load, on a local three-node cluster (needs root and micromamba) or on KUBECONFIG's cluster with VALUES=file.
 	$(CARGO) build --release -p skald -p skald-cluster -p skald-agent --bins
 	scripts/helm-e2e.sh $(or $(CARGO_TARGET_DIR),target)/release

@@ -9,22 +9,22 @@ pub struct ServeArgs {
     /// Configuration file.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Directory that holds the data; ./data when nothing else is configured.
+    /// Data directory. Defaults to the configured one, or ./data.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
     /// Address of the HTTP API.
     ///
-    /// Without it, as configured; 127.0.0.1:3100 when nothing is.
+    /// Defaults to the configured address, or port 3100 (on 127.0.0.1 for `skald serve`, otherwise on all addresses).
     #[arg(long, value_name = "ADDRESS")]
     pub http_listen: Option<SocketAddr>,
-    /// Address of gRPC.
+    /// Address of the gRPC API.
     ///
-    /// Without it, as configured; 127.0.0.1:9095 when nothing is.
+    /// Defaults to the configured address, or port 9095 (on 127.0.0.1 for `skald serve`, otherwise on all addresses).
     #[arg(long, value_name = "ADDRESS")]
     pub grpc_listen: Option<SocketAddr>,
-    /// Where data objects live: file:///directory or s3://bucket/prefix.
+    /// Object store: file:///directory or s3://bucket/prefix.
     ///
-    /// Without it, as configured; in the data directory when nothing is.
+    /// Defaults to the configured store, or the data directory.
     #[arg(long, value_name = "URL")]
     pub storage: Option<String>,
 }

@@ -112,39 +112,37 @@ const fn switch(name: &'static str, about: &'static str, set: fn(&mut Config, &s
 }
 
 static OWN: &[Own] = &[
-    own("config.file", "configuration file; of several with commas between, the first that exists", |f, v| {
+    own("config.file", "configuration file; with a comma-separated list, the first that exists", |f, v| {
         f.files = v.split(',').map(str::trim).filter(|path| !path.is_empty()).map(PathBuf::from).collect();
         Ok(())
     }),
-    own_switch("config.expand-env", "put environment variables into the file: ${VAR}, ${VAR:-default}", |f, v| {
+    own_switch("config.expand-env", "expand environment variables in the file: ${VAR}, ${VAR:-default}", |f, v| {
         put_switch(&mut f.expand_env, v)
     }),
-    own_switch("kubernetes", "take the built-in configuration for a node of Kubernetes; needs -client.url", |f, v| {
+    own_switch("kubernetes", "use the built-in configuration for a Kubernetes node; needs -client.url", |f, v| {
         put_switch(&mut f.kubernetes, v)
     }),
-    own_switch("check-syntax", "read the configuration, say what is wrong with it, and end", |f, v| put_switch(&mut f.check_syntax, v)),
-    own_switch("dry-run", "print entries in the place of sending them; positions stay as they are", |f, v| put_switch(&mut f.dry_run, v)),
+    own_switch("check-syntax", "validate the configuration and exit", |f, v| put_switch(&mut f.check_syntax, v)),
+    own_switch("dry-run", "print entries instead of sending them; do not save positions", |f, v| put_switch(&mut f.dry_run, v)),
     own_switch("inspect", "show on standard error what each stage does to each entry", |f, v| put_switch(&mut f.inspect, v)),
     own_switch("stdin", "read lines from standard input", |f, v| put_switch(&mut f.stdin, v)),
-    own_switch("version", "print the version and end", |f, v| put_switch(&mut f.version, v)),
-    own_switch("help", "print this and end", |f, v| put_switch(&mut f.help, v)),
-    own_switch("h", "print this and end", |f, v| put_switch(&mut f.help, v)),
-    own_switch("print-config-stderr", "print the configuration in force on standard error", |f, v| put_switch(&mut f.print_config, v)),
-    own_switch("log-config-reverse-order", "log the configuration in force, the last key first", |f, v| put_switch(&mut f.log_config, v)),
-    own("client.url", "push URL of a server: that of the block client, or one more beside the list clients", |f, v| {
-        put_some(&mut f.client.url, v)
-    }),
-    own("client.tenant-id", "its tenant", |f, v| put_some(&mut f.client.tenant_id, v)),
-    own("client.batch-wait", "how long a batch of it waits for more", |f, v| put_some(&mut f.client.batch_wait, v)),
-    own("client.batch-size-bytes", "how large its batches get", |f, v| put_some(&mut f.client.batch_size, v)),
-    own("client.timeout", "how long a request may take", |f, v| put_some(&mut f.client.timeout, v)),
-    own("client.min-backoff", "shortest pause before a request is tried again", |f, v| put_some(&mut f.client.min_backoff, v)),
-    own("client.max-backoff", "longest pause", |f, v| put_some(&mut f.client.max_backoff, v)),
-    own("client.max-retries", "how often a batch is tried again; 0 is for ever", |f, v| put_some(&mut f.client.max_retries, v)),
+    own_switch("version", "print the version and exit", |f, v| put_switch(&mut f.version, v)),
+    own_switch("help", "print this help and exit", |f, v| put_switch(&mut f.help, v)),
+    own_switch("h", "print this help and exit", |f, v| put_switch(&mut f.help, v)),
+    own_switch("print-config-stderr", "print the effective configuration to standard error", |f, v| put_switch(&mut f.print_config, v)),
+    own_switch("log-config-reverse-order", "log the effective configuration in reverse order", |f, v| put_switch(&mut f.log_config, v)),
+    own("client.url", "push URL; overrides the `client` block, or adds a client to `clients`", |f, v| put_some(&mut f.client.url, v)),
+    own("client.tenant-id", "tenant to push to", |f, v| put_some(&mut f.client.tenant_id, v)),
+    own("client.batch-wait", "maximum wait before sending a batch", |f, v| put_some(&mut f.client.batch_wait, v)),
+    own("client.batch-size-bytes", "maximum batch size", |f, v| put_some(&mut f.client.batch_size, v)),
+    own("client.timeout", "request timeout", |f, v| put_some(&mut f.client.timeout, v)),
+    own("client.min-backoff", "minimum delay between retries", |f, v| put_some(&mut f.client.min_backoff, v)),
+    own("client.max-backoff", "maximum delay between retries", |f, v| put_some(&mut f.client.max_backoff, v)),
+    own("client.max-retries", "maximum retries per batch; 0 is no limit", |f, v| put_some(&mut f.client.max_retries, v)),
     own_switch("client.drop-rate-limited-batches", "drop batches that a server answers with 429", |f, v| {
         put_switch(f.client.drop_rate_limited_batches.get_or_insert_default(), v)
     }),
-    own("client.external-labels", "labels for every client that has none in the file: a=1,b=2", |f, v| {
+    own("client.external-labels", "labels for every client, unless the file sets the same name: a=1,b=2", |f, v| {
         for pair in v.split(',').filter(|pair| !pair.trim().is_empty()) {
             let (name, value) = pair.split_once('=').ok_or_else(|| format!("\"{pair}\" is not name=value"))?;
             check_label_name(name.trim())?;
@@ -155,58 +153,58 @@ static OWN: &[Own] = &[
 ];
 
 static SETTINGS: &[Setting] = &[
-    setting("spool.dir", "where batches wait to be sent", |c, v| put(&mut c.spool.dir, v)),
-    setting("spool.max-size", "most bytes that may wait", |c, v| put::<ByteSize>(&mut c.spool.max_size, v)),
-    setting("positions.file", "where it is kept how far each source was read", |c, v| put(&mut c.positions.filename, v)),
-    setting("positions.sync-period", "how often that is written", |c, v| put(&mut c.positions.sync_period, v)),
-    switch("positions.ignore-invalid-yaml", "begin anew when it cannot be read", |c, v| {
+    setting("spool.dir", "directory for undelivered batches", |c, v| put(&mut c.spool.dir, v)),
+    setting("spool.max-size", "maximum size of the spool", |c, v| put::<ByteSize>(&mut c.spool.max_size, v)),
+    setting("positions.file", "file that stores the position of each source", |c, v| put(&mut c.positions.filename, v)),
+    setting("positions.sync-period", "how often positions are saved", |c, v| put(&mut c.positions.sync_period, v)),
+    switch("positions.ignore-invalid-yaml", "treat an invalid positions file as empty", |c, v| {
         put_switch(&mut c.positions.ignore_invalid_yaml, v)
     }),
-    setting("target.sync-period", "how often globs are looked at again", |c, v| put(&mut c.target_config.sync_period, v)),
-    setting("file-watch.min_poll_frequency", "how often files are looked at, at least", |c, v| {
+    setting("target.sync-period", "how often globs are rescanned", |c, v| put(&mut c.target_config.sync_period, v)),
+    setting("file-watch.min_poll_frequency", "shortest interval for polling files", |c, v| {
         put(&mut c.global.file_watch_config.min_poll_frequency, v)
     }),
-    setting("file-watch.max_poll_frequency", "and at most, for those that are idle", |c, v| {
+    setting("file-watch.max_poll_frequency", "longest interval for polling idle files", |c, v| {
         put(&mut c.global.file_watch_config.max_poll_frequency, v)
     }),
-    switch("limit.readline-rate-enabled", "bound the rate of lines", |c, v| put_switch(&mut c.limits_config.readline_rate_enabled, v)),
-    setting("limit.readline-rate", "lines a second", |c, v| put(&mut c.limits_config.readline_rate, v)),
-    setting("limit.readline-burst", "lines that may come at once", |c, v| put(&mut c.limits_config.readline_burst, v)),
-    switch("limit.readline-rate-drop", "drop lines above the rate; else wait", |c, v| {
+    switch("limit.readline-rate-enabled", "enable the line rate limit", |c, v| put_switch(&mut c.limits_config.readline_rate_enabled, v)),
+    setting("limit.readline-rate", "lines per second", |c, v| put(&mut c.limits_config.readline_rate, v)),
+    setting("limit.readline-burst", "burst size in lines", |c, v| put(&mut c.limits_config.readline_burst, v)),
+    switch("limit.readline-rate-drop", "drop lines over the limit instead of waiting", |c, v| {
         put_switch(&mut c.limits_config.readline_rate_drop, v)
     }),
-    setting("max-streams", "most streams in a batch; 0 is no bound", |c, v| put(&mut c.limits_config.max_streams, v)),
-    setting("max-line-size", "longest line; 0 is no bound", |c, v| put::<ByteSize>(&mut c.limits_config.max_line_size, v)),
-    switch("max-line-size-truncate", "cut longer lines; else they are dropped", |c, v| {
+    setting("max-streams", "maximum streams per batch; 0 is no limit", |c, v| put(&mut c.limits_config.max_streams, v)),
+    setting("max-line-size", "maximum line size; 0 is no limit", |c, v| put::<ByteSize>(&mut c.limits_config.max_line_size, v)),
+    switch("max-line-size-truncate", "truncate longer lines instead of dropping them", |c, v| {
         put_switch(&mut c.limits_config.max_line_size_truncate, v)
     }),
     setting("log.level", "debug, info, warn or error", |c, v| put_word(&mut c.server.log_level, v)),
     setting("log.format", "logfmt or json", |c, v| put_word(&mut c.server.log_format, v)),
-    switch("server.disable", "do not listen", |c, v| put_switch(&mut c.server.disable, v)),
-    setting("server.http-listen-address", "address of the agent's own listener", |c, v| put(&mut c.server.http_listen_address, v)),
-    setting("server.http-listen-port", "its port; 0 picks one", |c, v| put(&mut c.server.http_listen_port, v)),
-    setting("server.http-conn-limit", "most connections to it", |c, v| put(&mut c.server.http_listen_conn_limit, v)),
-    setting("server.path-prefix", "stands in front of its routes", |c, v| put(&mut c.server.http_path_prefix, v)),
-    setting("server.external-url", "address that others reach it under", |c, v| put(&mut c.server.external_url, v)),
+    switch("server.disable", "disable the HTTP server", |c, v| put_switch(&mut c.server.disable, v)),
+    setting("server.http-listen-address", "HTTP listen address", |c, v| put(&mut c.server.http_listen_address, v)),
+    setting("server.http-listen-port", "HTTP port; 0 picks a free one", |c, v| put(&mut c.server.http_listen_port, v)),
+    setting("server.http-conn-limit", "maximum HTTP connections", |c, v| put(&mut c.server.http_listen_conn_limit, v)),
+    setting("server.path-prefix", "prefix for all HTTP routes", |c, v| put(&mut c.server.http_path_prefix, v)),
+    setting("server.external-url", "external URL of the agent", |c, v| put(&mut c.server.external_url, v)),
     switch("server.register-instrumentation", "serve /metrics", |c, v| put_switch(&mut c.server.register_instrumentation, v)),
-    switch("server.health-check-target", "ready only when something is read", |c, v| put_switch(&mut c.server.health_check_target, v)),
-    switch("server.enable-runtime-reload", "read the configuration anew at /reload", |c, v| {
+    switch("server.health-check-target", "ready only with an active target", |c, v| put_switch(&mut c.server.health_check_target, v)),
+    switch("server.enable-runtime-reload", "reload the configuration on /reload", |c, v| {
         put_switch(&mut c.server.enable_runtime_reload, v)
     }),
-    switch("server.profiling_enabled", "without effect", |c, v| put_switch(&mut c.server.profiling_enabled, v)),
-    setting("server.graceful-shutdown-timeout", "how long stopping may take", |c, v| put(&mut c.server.graceful_shutdown_timeout, v)),
-    setting("server.http-read-timeout", "longest that a request may take to come", |c, v| put(&mut c.server.http_server_read_timeout, v)),
-    setting("server.http-read-header-timeout", "longest that its head may take", |c, v| {
+    switch("server.profiling_enabled", "no effect", |c, v| put_switch(&mut c.server.profiling_enabled, v)),
+    setting("server.graceful-shutdown-timeout", "shutdown timeout", |c, v| put(&mut c.server.graceful_shutdown_timeout, v)),
+    setting("server.http-read-timeout", "timeout for reading a request", |c, v| put(&mut c.server.http_server_read_timeout, v)),
+    setting("server.http-read-header-timeout", "timeout for reading request headers", |c, v| {
         put(&mut c.server.http_server_read_header_timeout, v)
     }),
-    setting("server.http-write-timeout", "longest that an answer may take", |c, v| put(&mut c.server.http_server_write_timeout, v)),
-    setting("server.http-idle-timeout", "longest that a connection may be silent", |c, v| put(&mut c.server.http_server_idle_timeout, v)),
-    setting("server.http-tls-cert-path", "certificate of the listener", |c, v| put_some(&mut tls(c).cert_file, v)),
-    setting("server.http-tls-key-path", "its key", |c, v| put_some(&mut tls(c).key_file, v)),
+    setting("server.http-write-timeout", "timeout for writing a response", |c, v| put(&mut c.server.http_server_write_timeout, v)),
+    setting("server.http-idle-timeout", "timeout for idle connections", |c, v| put(&mut c.server.http_server_idle_timeout, v)),
+    setting("server.http-tls-cert-path", "TLS certificate file", |c, v| put_some(&mut tls(c).cert_file, v)),
+    setting("server.http-tls-key-path", "TLS private key file", |c, v| put_some(&mut tls(c).key_file, v)),
     setting("server.http-tls-ca-path", "CA of client certificates", |c, v| put_some(&mut tls(c).client_ca_file, v)),
-    setting("server.http-tls-client-auth", "how client certificates are asked for", |c, v| put_some(&mut tls(c).client_auth_type, v)),
-    setting("server.grpc-listen-address", "without effect", |c, v| put(&mut c.server.grpc_listen_address, v)),
-    setting("server.grpc-listen-port", "without effect", |c, v| put(&mut c.server.grpc_listen_port, v)),
+    setting("server.http-tls-client-auth", "client certificate policy", |c, v| put_some(&mut tls(c).client_auth_type, v)),
+    setting("server.grpc-listen-address", "no effect", |c, v| put(&mut c.server.grpc_listen_address, v)),
+    setting("server.grpc-listen-port", "no effect", |c, v| put(&mut c.server.grpc_listen_port, v)),
 ];
 
 /// Flags of promtail that are taken and have no effect; those with `=` are switches.
@@ -308,7 +306,7 @@ impl Flags {
             let name = if switch { format!("-{name}") } else { format!("-{name} <value>") };
             lines.push(format!("  {name:<46} {about}"));
         }
-        lines.push("Promtail's other flags are taken and have no effect.\n".to_owned());
+        lines.push("Promtail's other flags are accepted and have no effect.\n".to_owned());
         lines.join("\n")
     }
 }

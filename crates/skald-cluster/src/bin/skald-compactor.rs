@@ -4,6 +4,6 @@ use skald_cluster::Mode;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let about = "Merges small data objects of a bucket into large ones, indexes them, and removes what retention no longer keeps";
+    let about = "Merges and indexes the data objects in a bucket, and applies retention and deletes";
     skald_cluster::run_alone("skald-compactor", Mode::Compactor, about, skald_node::compact)
 }

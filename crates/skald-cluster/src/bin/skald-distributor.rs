@@ -4,6 +4,6 @@ use skald_cluster::Mode;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let about = "Takes pushes, checks them, and has them on the disks of several ingesters before it answers";
+    let about = "Validates pushes and replicates them to ingesters before acknowledging them";
     skald_cluster::run("skald-distributor", Mode::Distributor, about, skald_node::distribute)
 }

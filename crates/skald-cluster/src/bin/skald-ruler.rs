@@ -4,6 +4,6 @@ use skald_cluster::Mode;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let about = "Evaluates rules over all ingesters and the object store, and tells Alertmanager";
+    let about = "Evaluates alerting and recording rules";
     skald_cluster::run("skald-ruler", Mode::Querier, about, skald_node::rule)
 }

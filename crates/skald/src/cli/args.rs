@@ -7,13 +7,13 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-/// Skald, a log store: the server in one process, and its command line.
+/// Skald, a log store: single-process server and command-line client.
 #[derive(Debug, Parser)]
 #[command(name = "skald", version, disable_help_subcommand = true, args_override_self = true)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 failure, 2 usage, 3 the server rejected the request, 4 no answer from the server.
 
-Completion in a shell: eval \"$(skald --completion-script-bash)\", -zsh likewise; skald --completion-script-fish | source")]
+Shell completion: eval \"$(skald --completion-script-bash)\", -zsh likewise; skald --completion-script-fish | source")]
 pub struct Cli {
     /// How to reach the server.
     #[command(flatten)]
@@ -33,9 +33,9 @@ pub enum Command {
     Serve(skald_node::ServeArgs),
     /// Print the effective configuration.
     Config(ConfigArgs),
-    /// Check every checksum of a data directory or bucket that no server uses, or build its indexes and manifests anew.
+    /// Verify all checksums of a data directory or bucket, or rebuild its indexes and manifests. Stop the server first.
     Fsck(FsckArgs),
-    /// Copy a data directory, also while a server uses it.
+    /// Back up a data directory, even while the server is running.
     Backup(BackupArgs),
     /// What a client does.
     #[command(flatten)]
@@ -47,32 +47,32 @@ pub enum Command {
 pub enum Ask {
     /// Send the lines of files to the server.
     Push(PushArgs),
-    /// Run a LogQL query over a span of time.
+    /// Run a LogQL query over a time range.
     Query(QueryArgs),
-    /// Follow a LogQL log query: recent entries, then new ones as they come.
+    /// Follow a LogQL log query: recent entries, then new ones as they arrive.
     Tail(TailArgs),
-    /// Run a LogQL metric query at one time.
+    /// Run a LogQL metric query at a single point in time.
     InstantQuery(InstantQueryArgs),
     /// List label names, or the values of one label.
     Labels(LabelsArgs),
     /// List the streams that match a selector.
     Series(SeriesArgs),
-    /// Count what a selector covers: streams, chunks, bytes, entries.
+    /// Count the streams, chunks, bytes and entries that match a selector.
     Stats(StatsArgs),
-    /// Show which streams or labels have most bytes.
+    /// Show the streams or labels with the largest log volume.
     Volume(VolumeArgs),
-    /// Show how the bytes of streams or labels change over time.
+    /// Show the log volume of streams or labels over time.
     #[command(name = "volume_range")]
     VolumeRange(VolumeRangeArgs),
-    /// List the fields that lines and structured metadata have, or the values of one field.
+    /// List the fields found in lines and structured metadata, or the values of one field.
     DetectedFields(DetectedFieldsArgs),
-    /// Delete lines: queries leave them out at once, later they are taken out of the store.
+    /// Delete lines. They are hidden from queries immediately and removed from storage later.
     Delete {
         /// What to do.
         #[command(subcommand)]
         command: DeleteCommand,
     },
-    /// Keep a span of time from retention and deletes: legal holds.
+    /// Manage legal holds, which protect a time range from retention and deletes.
     Hold {
         /// What to do.
         #[command(subcommand)]
@@ -80,55 +80,56 @@ pub enum Ask {
     },
     /// List what retention would remove from a data directory or bucket, and why.
     Retention(super::retention::RetentionArgs),
-    /// Check by a tenant's hash chain that nothing in a data directory or bucket was altered or lost. The exit code is 1 when something was.
+    /// Verify a data directory or bucket against a tenant's hash chain. Exits with 1 if data was altered or lost.
     Verify(super::verify::VerifyArgs),
-    /// Check files of alerting and recording rules, and bring them to the server.
+    /// Check, test and upload alerting and recording rules.
     Rules {
         /// What to do.
         #[command(subcommand)]
         command: RulesCommand,
     },
-    /// Say how a server process is: ring, log, queues, slow queries. The exit code is 1 when something needs attention.
+    /// Show a server's health: ring, WAL, queues, slow queries. Exits with 1 if something needs attention.
     Status,
-    /// Lay out a LogQL query from standard input for people.
+    /// Format a LogQL query from standard input.
     Fmt,
 }
 
 /// What `rules` does.
 #[derive(Debug, Subcommand)]
 pub enum RulesCommand {
-    /// Say what is wrong with files, without a server.
+    /// Validate rule files, without a server.
     Check {
-        /// Files as Prometheus and Loki have them.
+        /// Rule files in the Prometheus and Loki format.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Run unit tests of rules, without a server: log lines in, alerts and samples expected.
+    /// Run unit tests for rules, without a server.
     Test {
         /// Files with `rule_files` and `tests`; see docs/rules.md.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// List the groups of the server.
+    /// List the rule groups on the server.
     List,
     /// Print a group.
     Get {
-        /// Where it is.
+        /// Namespace of the group.
         namespace: String,
-        /// Its name.
+        /// Group name.
         group: String,
     },
-    /// Have the server's rules be what files say. A file is a namespace, of its `namespace` or of the file's name; other namespaces stay as they are.
+    /// Make the server's rules match the files. Each file is one namespace, named by its `namespace` key or its file name. Other namespaces
+    /// are unchanged.
     Sync {
-        /// Files as Prometheus and Loki have them.
+        /// Rule files in the Prometheus and Loki format.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
     /// Delete a group, or a whole namespace.
     Delete {
-        /// Where it is.
+        /// Namespace of the group.
         namespace: String,
-        /// Its name; all groups without it.
+        /// Group name; omit it to delete all groups.
         group: Option<String>,
     },
 }
@@ -140,18 +141,18 @@ pub enum DeleteCommand {
     Create(DeleteCreateArgs),
     /// List the requests.
     List,
-    /// Show what a request did to the store: the objects rewritten, the entries gone, the hashes before and after.
+    /// Show a request's receipt: objects rewritten, entries removed, and hashes before and after.
     Receipt {
-        /// As `create` printed it.
+        /// The id printed by `create`.
         #[arg(long)]
         request_id: String,
     },
-    /// Take a request back. Lines that were taken out of the store already do not come back.
+    /// Cancel a request. Lines already removed from storage are not restored.
     Cancel {
-        /// As `create` printed it.
+        /// The id printed by `create`.
         #[arg(long)]
         request_id: String,
-        /// Also when the time for that is over.
+        /// Cancel even after the cancel period.
         #[arg(long)]
         force: bool,
     },
@@ -160,12 +161,12 @@ pub enum DeleteCommand {
 /// Arguments of `delete create`.
 #[derive(Debug, Args)]
 pub struct DeleteCreateArgs {
-    /// A selector, and stages such as `|= "text"` where not all lines are to go.
+    /// A selector, optionally with filters such as `|= "text"`.
     pub query: String,
     /// Which time.
     #[command(flatten)]
     pub time: TimeArgs,
-    /// For Loki: longest part of the time that is worked off at once.
+    /// Loki only: maximum time range of each shard of the request.
     #[arg(long)]
     pub max_interval: Option<String>,
 }
@@ -192,43 +193,43 @@ pub struct ConnectionArgs {
     /// Name of the header that carries the credentials.
     #[arg(long, global = true, env = "LOKI_AUTH_HEADER", default_value = "Authorization")]
     pub auth_header: String,
-    /// Tenant, sent as X-Scope-OrgID; `a|b` asks several.
+    /// Tenant, sent as X-Scope-OrgID; `a|b` queries several.
     #[arg(long, global = true, env = "LOKI_ORG_ID", default_value = "", hide_default_value = true)]
     pub org_id: String,
     /// Tags that the server logs with a query, sent as X-Query-Tags: `k=v,k=v`.
     #[arg(long, global = true, env = "LOKI_QUERY_TAGS", default_value = "", hide_default_value = true)]
     pub query_tags: String,
-    /// Ask the server not to answer from its cache.
+    /// Bypass the server's result cache.
     #[arg(long, global = true, env = "LOKI_NO_CACHE")]
     pub nocache: bool,
     /// Header to send with each request, 'Name: value'; repeatable.
     #[arg(long, global = true, value_name = "NAME: VALUE")]
     pub header: Vec<String>,
-    /// File with the certificates to trust instead of the usual ones.
+    /// File with CA certificates to trust instead of the default ones.
     #[arg(long, global = true, env = "LOKI_CA_CERT_PATH", default_value = "", hide_default_value = true)]
     pub ca_cert: String,
-    /// File with the certificate by which this client shows who it is.
+    /// File with the TLS client certificate.
     #[arg(long, global = true, env = "LOKI_CLIENT_CERT_PATH", default_value = "", hide_default_value = true)]
     pub cert: String,
     /// File with the private key of --cert.
     #[arg(long, global = true, env = "LOKI_CLIENT_KEY_PATH", default_value = "", hide_default_value = true)]
     pub key: String,
-    /// Do not check the certificate of the server.
+    /// Do not verify the server's certificate.
     #[arg(long, global = true, env = "LOKI_TLS_SKIP_VERIFY")]
     pub tls_skip_verify: bool,
-    /// Proxy to go through.
+    /// URL of the proxy.
     #[arg(long, global = true, env = "LOKI_HTTP_PROXY_URL", default_value = "", hide_default_value = true, hide_env_values = true)]
     pub proxy_url: String,
     /// Take the proxy from HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY.
     #[arg(long, global = true, env = "LOKI_ENV_PROXY")]
     pub envproxy: bool,
-    /// Ask for gzip answers.
+    /// Request gzip-compressed responses.
     #[arg(long, global = true, env = "LOKI_HTTP_COMPRESSION")]
     pub compress: bool,
-    /// How often a failed request is sent again [default: 0, for push 10].
+    /// Number of retries for a failed request [default: 0, for push 10].
     #[arg(long, global = true, env = "LOKI_CLIENT_RETRIES")]
     pub retries: Option<u32>,
-    /// Seconds to wait before the first retry; each further wait is twice as long [default: 0, for push 0.5].
+    /// Seconds before the first retry; doubles with each retry [default: 0, for push 0.5].
     #[arg(long, global = true, env = "LOKI_CLIENT_MIN_BACKOFF", value_name = "SECONDS")]
     pub min_backoff: Option<u64>,
     /// Longest wait before a retry, in seconds [default: 30].
@@ -240,38 +241,38 @@ pub struct ConnectionArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Output")]
 pub struct OutputArgs {
-    /// No URL, common labels or summary on standard error.
+    /// Do not print the URL, common labels or summary to standard error.
     #[arg(short, long, global = true)]
     pub quiet: bool,
-    /// Evaluate the query here, over lines from standard input; a query may begin with a stage. No server is asked.
+    /// Run the query locally on lines from standard input. The query may start with a stage.
     #[arg(long, global = true)]
     pub stdin: bool,
-    /// Show what the query cost, on standard error.
+    /// Print query statistics to standard error.
     #[arg(long, global = true)]
     pub stats: bool,
-    /// How to print entries. On a terminal, metric answers are drawn by default; else they are JSON.
+    /// Output format. By default, metric results are drawn on a terminal and printed as JSON elsewhere.
     #[arg(short, long, global = true, value_enum, default_value_t = OutputMode::Default)]
     pub output: OutputMode,
-    /// Zone in which times are shown, and read where they name none.
+    /// Time zone for output, and for times given without one.
     #[arg(short = 'z', long, global = true, value_enum, default_value_t = Zone::Local, ignore_case = true)]
     pub timezone: Zone,
-    /// Form of times in the default output.
+    /// Timestamp format in the default output.
     #[arg(long, global = true, value_enum, default_value_t = TimestampFormat::Rfc3339, ignore_case = true)]
     pub output_timestamp_format: TimestampFormat,
-    /// When to colour: `auto` is only on a terminal and without NO_COLOR. A terminal shows escape codes of lines as text; `always` lets their
-    /// colours through.
+    /// When to use colour: `auto` means on a terminal, unless NO_COLOR is set. On a terminal, escape codes in lines are shown as text;
+    /// `always` passes their colours through.
     #[arg(long, global = true, value_enum, default_value_t = When::Auto)]
     pub color: When,
     /// When to show progress on standard error: `auto` is only on a terminal.
     #[arg(long, global = true, value_enum, default_value_t = When::Auto)]
     pub progress: When,
-    /// Accepted, without effect.
+    /// Accepted for compatibility; has no effect.
     #[arg(long = "log.level", global = true, default_value = "error", hide = true)]
     pub log_level: String,
-    /// Accepted, without effect.
+    /// Accepted for compatibility; has no effect.
     #[arg(long, global = true, default_value = "", hide = true)]
     pub cpuprofile: String,
-    /// Accepted, without effect.
+    /// Accepted for compatibility; has no effect.
     #[arg(long, global = true, default_value = "", hide = true)]
     pub memprofile: String,
 }
@@ -281,7 +282,7 @@ pub struct OutputArgs {
 pub enum OutputMode {
     /// Time, labels, line.
     Default,
-    /// The line as it is.
+    /// Only the line.
     Raw,
     /// A JSON object for each entry.
     #[value(alias = "json")]
@@ -291,7 +292,7 @@ pub enum OutputMode {
 /// A choice of zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Zone {
-    /// The machine's.
+    /// The system's time zone.
     #[value(name = "Local")]
     Local,
     /// UTC.
@@ -313,13 +314,13 @@ pub enum When {
 /// A span of time.
 #[derive(Debug, Args)]
 pub struct TimeArgs {
-    /// How far back from now to begin, such as 90m, 1h30m or 7d.
+    /// How far to look back, such as 90m, 1h30m or 7d.
     #[arg(long, default_value = "1h")]
     pub since: String,
-    /// First time inside: RFC 3339, a date, a time without zone (--timezone), epoch seconds or nanoseconds, now-3h.
+    /// Start time, inclusive: RFC 3339, a date, a time without zone (--timezone), epoch seconds or nanoseconds, now-3h.
     #[arg(long)]
     pub from: Option<String>,
-    /// First time after; the same forms.
+    /// End time, exclusive; same formats as --from.
     #[arg(long)]
     pub to: Option<String>,
 }
@@ -328,9 +329,9 @@ pub struct TimeArgs {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Each line of a file becomes one entry, without its newline; a carriage return stays. Without --parse-time each line gets the \
-time at which it is read, and no two lines of a run get the same. With --label the entries have exactly those labels; without, \
+time at which it is read, made unique within the run. With --label the entries have exactly those labels; without, \
 they have job=\"skald-push\" and, from a file, filename=\"FILE\".\n\nLines from standard input are sent before waiting for more. \
-Batches that the server answers with 429 or 5xx are sent again, unchanged; a batch that it refuses with 400 or 413 is reported, the rest is \
+Batches that get 429 or 5xx are retried unchanged. A batch rejected with 400 or 413 is reported, the rest is \
 still sent, and the exit code is 3.")]
 pub struct PushArgs {
     /// Files to read; `-` is standard input.
@@ -339,13 +340,13 @@ pub struct PushArgs {
     /// Label of the entries; repeatable.
     #[arg(short, long, value_name = "NAME=VALUE")]
     pub label: Vec<String>,
-    /// Take each entry's time from the beginning of its line; a line without one follows the line before it.
+    /// Parse the timestamp at the start of each line. A line without one follows the previous line.
     #[arg(long)]
     pub parse_time: bool,
-    /// Most bytes of lines in one request.
+    /// Maximum line bytes per request.
     #[arg(long, default_value_t = 1 << 20, value_parser = clap::value_parser!(u32).range(1..=64 << 20))]
     pub batch_bytes: u32,
-    /// Most lines in one request.
+    /// Maximum lines per request.
     #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub batch_lines: u32,
 }
@@ -358,31 +359,31 @@ pub struct QueryArgs {
     /// Which time.
     #[command(flatten)]
     pub time: TimeArgs,
-    /// Most entries to print; 0 prints everything.
+    /// Maximum entries to print; 0 is no limit.
     #[arg(long, default_value_t = 30)]
     pub limit: u64,
-    /// Most entries to ask for at once.
+    /// Maximum entries per request.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     pub batch: u32,
-    /// Distance of the points of a metric query.
+    /// Time between the points of a metric query.
     #[arg(long)]
     pub step: Option<String>,
-    /// Leave out entries that are nearer than this to the one before.
+    /// Skip entries that are closer than this to the previous one.
     #[arg(long)]
     pub interval: Option<String>,
     /// Oldest first.
     #[arg(long)]
     pub forward: bool,
-    /// Print what the query did, operator by operator, instead of its answer.
+    /// Print the execution plan and its costs instead of the result.
     #[arg(long, conflicts_with_all = ["tail", "follow"])]
     pub explain: bool,
-    /// Go on with new entries as they come.
+    /// Keep printing new entries as they arrive.
     #[arg(short, long)]
     pub tail: bool,
     /// The same as --tail.
     #[arg(short, long)]
     pub follow: bool,
-    /// With --tail: seconds to wait for entries that come late.
+    /// With --tail: seconds to wait for late entries.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=5))]
     pub delay_for: u8,
     /// How to print entries.
@@ -397,22 +398,22 @@ pub struct QueryArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Parallel download")]
 pub struct ParallelArgs {
-    /// Span of time of one job.
+    /// Time range of each job.
     #[arg(long, default_value = "1h", value_name = "DURATION")]
     pub parallel_duration: String,
-    /// Jobs that run at a time. With more than one, --limit is ignored.
+    /// Number of concurrent jobs. With more than one, --limit is ignored.
     #[arg(long, default_value_t = 1, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub parallel_max_workers: u16,
-    /// Write each job to a file PREFIX_START_END.part. Jobs whose file is there are skipped, so the same command goes on where it was stopped.
+    /// Write each job to PREFIX_START_END.part. Jobs whose file exists are skipped, so repeating the command resumes the download.
     #[arg(long, default_value = "", hide_default_value = true, value_name = "PREFIX")]
     pub part_path_prefix: String,
-    /// Do also jobs whose file is there.
+    /// Rerun jobs whose file exists.
     #[arg(long)]
     pub overwrite_completed_parts: bool,
-    /// Print the files in the order of the query as they are done, and remove them.
+    /// Print completed files in query order, then delete them.
     #[arg(long)]
     pub merge_parts: bool,
-    /// With --merge-parts: do not remove them.
+    /// With --merge-parts: keep the files.
     #[arg(long)]
     pub keep_parts: bool,
 }
@@ -420,18 +421,18 @@ pub struct ParallelArgs {
 /// Arguments of `tail`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A connection that is lost is made anew, up to five times, from the time of the last entry. What the server could not send in time is told on \
+Reconnects up to five times after a lost connection, resuming at the last entry. Entries that the server dropped are reported on \
 standard error.")]
 pub struct TailArgs {
     /// The query.
     pub query: String,
-    /// How far back from now to begin, such as 90m, 1h30m or 7d.
+    /// How far to look back, such as 90m, 1h30m or 7d.
     #[arg(long, default_value = "1h")]
     pub since: String,
-    /// Most entries to begin with.
+    /// Maximum past entries to print first.
     #[arg(long, default_value_t = 30)]
     pub limit: u64,
-    /// Seconds to wait for entries that come late.
+    /// Seconds to wait for late entries.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=5))]
     pub delay_for: u8,
     /// How to print entries.
@@ -448,16 +449,16 @@ pub struct EntryArgs {
     /// Label to leave out; repeatable.
     #[arg(long, value_name = "NAME")]
     pub exclude_label: Vec<String>,
-    /// Label to print, and no other; repeatable.
+    /// Print only this label; repeatable.
     #[arg(long, value_name = "NAME")]
     pub include_label: Vec<String>,
-    /// Print also the labels that all entries of a batch share.
+    /// Also print the labels common to all entries of a batch.
     #[arg(long)]
     pub include_common_labels: bool,
-    /// Least width of the labels.
+    /// Minimum width of the label column.
     #[arg(long, default_value_t = 0)]
     pub labels_length: u16,
-    /// Give each label set a colour of its own.
+    /// Use a different colour for each label set.
     #[arg(long)]
     pub colored_output: bool,
 }
@@ -467,13 +468,13 @@ pub struct EntryArgs {
 pub struct InstantQueryArgs {
     /// The query.
     pub query: String,
-    /// Time at which to evaluate it; the forms of --from [default: now].
+    /// Evaluation time; same formats as `query --from` [default: now].
     #[arg(long)]
     pub now: Option<String>,
-    /// Most entries to print.
+    /// Maximum entries to print.
     #[arg(long, default_value_t = 30)]
     pub limit: u64,
-    /// Print what the query did, operator by operator, instead of its answer.
+    /// Print the execution plan and its costs instead of the result.
     #[arg(long)]
     pub explain: bool,
     /// How to print entries.
@@ -494,12 +495,12 @@ pub struct LabelsArgs {
 /// Arguments of `series`.
 #[derive(Debug, Args)]
 pub struct SeriesArgs {
-    /// Selector of the streams; `{}` takes all.
+    /// Stream selector; `{}` matches all streams.
     pub matcher: String,
     /// Which time.
     #[command(flatten)]
     pub time: TimeArgs,
-    /// Count instead how many values each label has.
+    /// Print the number of values per label instead.
     #[arg(long)]
     pub analyze_labels: bool,
 }
@@ -507,7 +508,7 @@ pub struct SeriesArgs {
 /// Arguments of `stats`.
 #[derive(Debug, Args)]
 pub struct StatsArgs {
-    /// Selector of the streams.
+    /// Stream selector.
     pub selector: String,
     /// Which time.
     #[command(flatten)]
@@ -517,18 +518,18 @@ pub struct StatsArgs {
 /// Arguments of `volume`.
 #[derive(Debug, Args)]
 pub struct VolumeArgs {
-    /// Selector of the streams; `{}` takes all.
+    /// Stream selector; `{}` matches all streams.
     pub selector: String,
     /// Which time.
     #[command(flatten)]
     pub time: TimeArgs,
-    /// Most series to print, the largest first.
+    /// Maximum series to print, largest first.
     #[arg(long, default_value_t = 30)]
     pub limit: u32,
-    /// Label to add up by; repeatable. Without it, those that the selector names.
+    /// Label to group by; repeatable. Defaults to the labels in the selector.
     #[arg(long = "targetLabels", alias = "target-labels", value_name = "NAME")]
     pub target_labels: Vec<String>,
-    /// Add up by the names of labels, whatever their values.
+    /// Group by label name, ignoring values.
     #[arg(long = "aggregateByLabels", alias = "aggregate-by-labels")]
     pub aggregate_by_labels: bool,
 }
@@ -539,7 +540,7 @@ pub struct VolumeRangeArgs {
     /// What and which time.
     #[command(flatten)]
     pub volume: VolumeArgs,
-    /// Distance of the points.
+    /// Time between points.
     #[arg(long, default_value = "1h")]
     pub step: String,
 }
@@ -547,20 +548,20 @@ pub struct VolumeRangeArgs {
 /// Arguments of `detected-fields`.
 #[derive(Debug, Args)]
 pub struct DetectedFieldsArgs {
-    /// Log query whose entries to look at.
+    /// Log query that selects the entries to sample.
     pub query: String,
     /// Field whose values to list.
     pub field: Option<String>,
     /// Which time.
     #[command(flatten)]
     pub time: TimeArgs,
-    /// Most fields, or values.
+    /// Maximum fields or values to list.
     #[arg(long, default_value_t = 100)]
     pub limit: u32,
-    /// Most entries to look at.
+    /// Maximum entries to sample.
     #[arg(long, default_value_t = 1000)]
     pub line_limit: u32,
-    /// Sent to the server, which checks it against the span of time.
+    /// Query step; the server only validates it against the time range.
     #[arg(long, default_value = "10s")]
     pub step: String,
 }
@@ -579,13 +580,13 @@ pub struct PlaceArgs {
     /// Configuration file of the server.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Directory that holds the data; ./data when nothing else is configured.
+    /// Data directory. Defaults to the configured one, or ./data.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Where data objects live, as in `storage.url`: file:///directory or s3://bucket/prefix.
+    /// Object store, as in `storage.url`: file:///directory or s3://bucket/prefix.
     #[arg(long, value_name = "URL")]
     pub storage: Option<String>,
-    /// Where the write-ahead log lies, as in `ingester.wal.dir`.
+    /// WAL directory, as in `ingester.wal.dir`.
     #[arg(long, value_name = "DIR")]
     pub wal_dir: Option<PathBuf>,
 }
@@ -595,12 +596,12 @@ pub struct PlaceArgs {
 pub struct FsckArgs {
     #[command(flatten)]
     pub place: PlaceArgs,
-    /// Build index and manifest of every tenant's day anew, from the footers of the data objects alone, instead of checking. Damaged blocks are
-    /// found by checking only. Days that retention removed come back as long as their files are there.
+    /// Rebuild all indexes and manifests from the object footers instead of checking. This does not detect corrupt blocks, and it restores
+    /// expired days whose files still exist.
     #[arg(long)]
     pub rebuild: bool,
-    /// Bring back what retention removed, as long as its files are there (`compactor.retention_delete_delay`). Correct the setting or the clock
-    /// before the next start, or it is removed again.
+    /// Restore data removed by retention, if its files still exist (`compactor.retention_delete_delay`). Correct the setting or the clock
+    /// before the next start, or the data is removed again.
     #[arg(long, conflicts_with = "rebuild")]
     pub undelete: bool,
 }
@@ -608,7 +609,7 @@ pub struct FsckArgs {
 /// Arguments of `backup`.
 #[derive(Debug, Args)]
 pub struct BackupArgs {
-    /// Directory to make. It appears when the copy is whole.
+    /// Directory to create. It appears once the backup is complete.
     #[arg(value_name = "DIR")]
     pub to: PathBuf,
     #[command(flatten)]

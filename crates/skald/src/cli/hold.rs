@@ -15,23 +15,23 @@ const PATH: &str = "/loki/api/v1/holds";
 /// What `hold` does.
 #[derive(Debug, Subcommand)]
 pub enum HoldCommand {
-    /// Keep all entries of a span of time from retention and deletes. Prints the id of the hold.
+    /// Protect all entries in a time range from retention and deletes. Prints the hold's id.
     Create {
-        /// First time inside: RFC 3339, a date, a time without zone (--timezone), epoch seconds or nanoseconds, now-3h.
+        /// Start time, inclusive: RFC 3339, a date, a time without zone (--timezone), epoch seconds or nanoseconds, now-3h.
         #[arg(long)]
         from: String,
-        /// First time after; the same forms. Without it the hold also covers all that is still to come.
+        /// End time, exclusive; same formats as --from. Without it the hold has no end.
         #[arg(long)]
         to: Option<String>,
-        /// Why, such as the number of a case. Shown wherever the hold stops something.
+        /// Reason, such as a case number. Shown wherever the hold blocks a removal.
         #[arg(long)]
         reason: String,
     },
     /// List the holds.
     List,
-    /// End a hold. Retention and waiting deletes catch up at the compactor's next run.
+    /// Release a hold. Retention and pending deletes catch up at the compactor's next run.
     Release {
-        /// As `create` printed it.
+        /// The id printed by `create`.
         #[arg(long)]
         hold_id: String,
     },

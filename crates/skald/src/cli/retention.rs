@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// Arguments of `retention`.
 #[derive(Debug, Args)]
 pub struct RetentionArgs {
-    /// Only list. Required: it is the server that removes things.
+    /// List without removing. Required, because only the server removes data.
     #[arg(long, required = true)]
     dry_run: bool,
     #[command(flatten)]
@@ -26,7 +26,7 @@ pub struct RetentionArgs {
     /// Show only this tenant.
     #[arg(long, value_parser = TenantId::parse)]
     tenant: Option<TenantId>,
-    /// As if it were this time: a date (UTC), RFC 3339, now+7d.
+    /// Preview retention at this time: a date (UTC), RFC 3339, now+7d.
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
 }

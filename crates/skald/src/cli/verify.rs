@@ -21,19 +21,19 @@ const ANCHOR_HEADER: &str = "skald anchor 1";
 pub struct VerifyArgs {
     #[command(flatten)]
     place: PlaceArgs,
-    /// Whose data [default: LOKI_ORG_ID, else `fake`, the tenant of a server without `auth_enabled`].
+    /// Tenant to verify [default: LOKI_ORG_ID, else `fake`, the tenant of a server without `auth_enabled`].
     #[arg(long)]
     tenant: Option<String>,
-    /// First time inside: a date (UTC), RFC 3339, now-7d. Whole UTC days are verified [default: all].
+    /// Start time, inclusive: a date (UTC), RFC 3339, now-7d. Whole UTC days are verified [default: all].
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// First time after; the same forms.
+    /// End time, exclusive; same formats as --from.
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
     /// Also check that the chain has only grown since --save-anchor wrote this file.
     #[arg(long, value_name = "FILE")]
     anchor: Option<PathBuf>,
-    /// If all is well, write the newest hashes of the chain to this file. Keep it out of reach of those who can write to the store.
+    /// On success, write the chain's newest hashes to this file. Keep it out of reach of anyone who can write to the store.
     #[arg(long, value_name = "FILE")]
     save_anchor: Option<PathBuf>,
 }
