@@ -1,14 +1,14 @@
 //! The querier: the query API, and its evaluation over memory and data objects.
 //!
-//! Each folder uses those before it, never one behind it:
-//! - `request`: who asks, under which limits, with how much memory, and when;
-//! - `sources`: asks the ingester first and the catalogue of data objects then, so that a flush in between shows each line exactly once. Entries that
-//!   several sources hold are found by time first and content then (`overlap`);
-//! - `evaluate`: counts without reading what the directories of objects can answer, skips blocks that a filter rules out, and evaluates the rest on the
-//!   CPU pool with the pure engine of `skald-logql`;
-//! - `queries`: each kind of question from its request to its answer, live tails among them;
-//! - `http`: the routes;
-//! - `rules`: what the ruler asks.
+//! Each module depends only on those listed before it:
+//! - `request`: the caller, its limits, its memory budget and scheduling.
+//! - `sources`: queries the ingester first and then the catalogue of data objects, so each line appears exactly once even if a flush
+//!   happens in between. Duplicates across sources are found by timestamp, then by content (`overlap`).
+//! - `evaluate`: takes counts from object directories where possible, skips blocks that a filter rules out, and evaluates the rest on the
+//!   CPU pool with the pure engine in `skald-logql`.
+//! - `queries`: each kind of query from request to response, including live tails.
+//! - `http`: the routes.
+//! - `rules`: the ruler's queries.
 //!
 //! It keeps nothing on disk.
 

@@ -29,30 +29,29 @@ pub struct Metrics {
     pub(crate) result_cache_misses: Counter,
 }
 
-/// The queries that wait, by tenant.
+/// Queue length by tenant.
 pub(crate) type Lengths = Family<OfTenants, Gauge>;
 
-/// Tenants as a metric's label.
+/// The `tenant` metric label.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct OfTenants {
     pub(crate) tenant: String,
 }
 
-/// How a query ended; status 499 is a client that left, 101 a tail that had begun.
+/// Labels of a finished query. Status 499 means that the client disconnected, 101 that a tail was established.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct EndedQuery {
     pub(crate) endpoint: String,
     pub(crate) status_code: u16,
 }
 
-/// What kind a query is: `log`, `metric`, `patterns`, `tail`, or `metadata` for all else.
+/// The query kind: `log`, `metric`, `patterns`, `tail`, or `metadata` for everything else.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct OfKind {
     pub(crate) kind: &'static str,
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let seconds = || Histogram::new(exponential_buckets(0.000_5, 2.0, 18));
         let metrics = Metrics {

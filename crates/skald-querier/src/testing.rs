@@ -24,7 +24,7 @@ pub(crate) struct World {
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) deletes: Deletes,
     pub(crate) store: Arc<WatchedStore>,
-    /// Who flushes what is stored next.
+    /// The ingester disk that the next stored object comes from.
     pub(crate) disk: DiskId,
     generations: u64,
 }
@@ -81,7 +81,7 @@ impl World {
         Self::over(WatchedStore::default(), config, limits)
     }
 
-    /// Over what is in a store already.
+    /// Starts from an existing store.
     pub(crate) fn over(store: WatchedStore, config: Config, limits: Limits) -> Self {
         let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
@@ -109,7 +109,7 @@ impl World {
         futures::executor::block_on(skald_rpc::Ingester::push(self.ingester.as_ref(), tenant, batch)).expect("it takes all");
     }
 
-    /// Puts streams (in the order of their labels, rows of one day, by time) into an object, with blocks of so many bytes of lines.
+    /// Writes an object with `block_bytes` of lines per block. Streams must be sorted by labels, and rows by time within one day.
     pub(crate) fn store(&mut self, tenant: &TenantId, streams: &[(Labels, Rows)], block_bytes: usize) {
         self.store_with(tenant, streams, WriterOptions { block_bytes, ..WriterOptions::default() });
     }
@@ -160,7 +160,7 @@ impl World {
         self.store.take_reads();
     }
 
-    /// Leaves nothing of the objects but their names.
+    /// Overwrites every object with zeros.
     pub(crate) fn damage_objects(&self) {
         let damage = async {
             for object in self.store.list("").await.expect("it is in memory") {
@@ -171,7 +171,6 @@ impl World {
     }
 }
 
-/// Of a store in which nothing is deleted.
 pub(crate) fn no_deletes() -> Deletes {
     Deletes::new(Arc::new(MemoryStore::new()), SimWorld::new(1).seams(), Arc::new(NoOtherProcess))
 }

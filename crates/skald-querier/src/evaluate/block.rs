@@ -11,28 +11,28 @@ use skald_logql::exec::{Batch, Lines, ReducedLines, Selection};
 use skald_model::Timestamp;
 use std::ops::Range;
 
-/// A block of which everything is decoded but its lines.
+/// A block with everything decoded except its lines.
 pub(super) struct DecodedBlock {
     pub(super) block: BlockRef,
     pub(super) runs: Vec<UnitRun>,
     pub(super) columns: BlockColumns,
-    /// What the columns were decoded from, which keeps both counted.
+    /// The stored bytes. Holding them keeps both them and the decoded columns charged to the budget.
     pub(super) raw: RawBlock,
 }
 
 /// The rows that a run has in a frame.
 pub(super) struct Share<'a> {
     run: &'a UnitRun,
-    /// By their numbers in the block.
+    /// Row numbers within the block.
     pub(super) rows: Range<usize>,
-    /// Those of them that may still count.
+    /// The rows that have not been ruled out yet.
     pub(super) wanted: Selection,
 }
 
-/// What was read of the lines of a frame.
+/// The line data read from a frame.
 pub(super) enum FrameLines {
     None,
-    /// Those of the wanted rows at least.
+    /// The lines of at least the wanted rows.
     Text(Text),
     Reduced(Projection),
 }
@@ -48,7 +48,7 @@ impl Share<'_> {
 }
 
 impl DecodedBlock {
-    /// What the runs have in a frame, with all rows wanted that no other source has.
+    /// Each run's share of `frame`. All rows start out as wanted, except duplicates of other sources.
     pub(super) fn shares(&self, frame: &FrameEntry) -> impl Iterator<Item = Share<'_>> {
         self.runs.iter().filter_map(|run| {
             let (of_run, of_frame) = (run.run.row_range(), frame.row_range());
@@ -57,7 +57,7 @@ impl DecodedBlock {
         })
     }
 
-    /// The same with the rows wanted whose lines `state` needs.
+    /// Like `shares`, but only the rows whose lines `state` needs are wanted.
     pub(super) fn wanted_shares(&self, frame: &FrameEntry, state: &impl State) -> Vec<Share<'_>> {
         let wanted = |share: &Share<'_>| state.rows_wanted(&self.batch(share, frame, &FrameLines::None), &share.wanted);
         self.shares(frame).map(|share| Share { wanted: wanted(&share), ..share }).collect()
@@ -89,7 +89,7 @@ impl DecodedBlock {
         (!ends.is_empty()).then(|| Lines { bytes: &[], start: 0, ends }.slice(share.rows.clone()))
     }
 
-    /// Bytes of the lines of the wanted rows; where lengths were not read, their share of the run's.
+    /// Line bytes of the wanted rows. Estimated from the run's total if the lengths were not read.
     pub(super) fn wanted_bytes(&self, share: &Share<'_>) -> u64 {
         let run = &share.run.run;
         self.lengths(share).map_or(u64::from(run.line_bytes) * share.wanted_len() as u64 / u64::from(run.rows), |lines| {
@@ -97,7 +97,7 @@ impl DecodedBlock {
         })
     }
 
-    /// Evaluates the wanted rows of a share. Rows that were ruled out before count as looked at.
+    /// Evaluates the wanted rows of a share. Rows ruled out earlier still count as processed.
     pub(super) fn add<S: State>(
         &self,
         state: &mut Lent<'_, S>,

@@ -1,4 +1,4 @@
-//! Reads as little as a query allows of lines that are stored as columns.
+//! Reads columnar lines, decoding only as much as the query needs.
 
 use super::block::{DecodedBlock, FrameLines, Share};
 use super::state::State;
@@ -6,10 +6,10 @@ use super::{Reading, filter};
 use skald_block::{ColumnarFrame, FieldChoice, FormatError, FrameEntry, Syntax, Text};
 use skald_logql::exec::{FieldParser, FieldUse, Probe, Reduction};
 
-/// With fewer rows left than one in so many, their whole lines cost less than a field of all rows.
+/// If fewer than one in this many rows remain, decoding their whole lines is cheaper than decoding one field of every row.
 const FEW_ROWS: usize = 16;
 
-/// Reads the lines of the wanted rows. Rows that turn out not to pass are no longer wanted, and their lines are not read.
+/// Reads the lines of the wanted rows. Rows found not to match are deselected and their lines are not read.
 pub(super) fn read(
     mut stored: ColumnarFrame<'_>,
     (block, frame): (&DecodedBlock, &FrameEntry),
@@ -52,7 +52,7 @@ pub(super) fn read(
         rows.retain(|row| candidates[*row as usize]);
     }
     if rows.len() > frame.rows as usize / 2 {
-        // Picking so many costs more than it saves.
+        // Selecting this many rows costs more than it saves.
         rows = (0..frame.rows).collect();
     }
     Ok(FrameLines::Text(spread(stored.lines(&rows)?, &rows, frame.rows as usize)))

@@ -1,4 +1,4 @@
-//! How a leaf is counted: from the cache, from the directories of objects, and by reading the rest.
+//! Evaluates a leaf from the cache and from object directories where possible, and reads the rest.
 
 use crate::evaluate::state::{Evaluation, State};
 use crate::request::error::QueryError;
@@ -14,21 +14,21 @@ use skald_model::Timestamp;
 use skald_store::DataObject;
 use std::sync::Arc;
 
-/// Streams that are counted between two looks at what the states hold.
+/// Number of streams counted between checks of the states' memory use.
 const STREAMS_UNCOUNTED: usize = 256;
 
-/// The states of a leaf while it is counted: of each object whose state is to be kept, and of all else together.
+/// The states of a leaf under evaluation: one for each cacheable object, and one for everything else.
 pub(crate) struct Counting {
     leaf: Arc<RangeLeaf>,
     shelf: Option<Shelf>,
-    /// What was counted without reading; the first unit to be read adds to it.
+    /// Counts obtained without reading. The first unit that is read adds to this state.
     rest: Mutex<Option<LeafState>>,
     parts: Vec<Part>,
-    /// Parts by number of their object.
+    /// Maps object ids to part numbers.
     by_object: FxHashMap<u64, usize>,
 }
 
-/// An object whose state is to be kept.
+/// An object whose state will be cached.
 struct Part {
     object: Arc<DataObject>,
     min: Timestamp,
@@ -38,7 +38,7 @@ struct Part {
 }
 
 impl Counting {
-    /// Takes what can be had without reading out of `sources`.
+    /// Counts everything that needs no reads and removes it from `sources`.
     pub(crate) fn begin(
         leaf: Arc<RangeLeaf>,
         shelf: Option<Shelf>,
@@ -84,20 +84,20 @@ impl Counting {
         (self.parts[part].min, self.parts[part].max)
     }
 
-    /// Bytes of what was counted without reading.
+    /// Memory used by the counts obtained without reading.
     pub(crate) fn heap_bytes(&self) -> u64 {
         let bytes = |state: &Mutex<Option<LeafState>>| state.lock().as_ref().map_or(0, LeafState::heap_bytes) as u64;
         bytes(&self.rest) + self.parts.iter().map(|part| bytes(&part.counted)).sum::<u64>()
     }
 
-    /// Everything together, from the states that no part has; and what was kept.
+    /// Merges everything into one state and reports what was cached. `states` are those that belong to no part.
     pub(crate) fn finish(&self, states: Vec<MetricState>) -> Result<(LeafState, CacheStats), EvalError> {
         let mut states = states.into_iter();
         let counted = self.rest.lock().take().map(MetricState);
         let mut all = counted.or_else(|| states.next()).unwrap_or_else(|| MetricState(LeafState::new(self.leaf.clone())));
         states.try_for_each(|state| all.0.merge(state.0))?;
         for number in 0..self.parts.len() {
-            // Nothing of it had to be read.
+            // This part needed no reads.
             if self.parts[number].counted.lock().is_some() {
                 self.finish_part(number, Vec::new(), true, &mut all)?;
             }
@@ -161,13 +161,13 @@ impl Evaluation for Counting {
 }
 
 impl Part {
-    /// What was counted of it already, or an empty state.
+    /// Takes the part's counts so far, or returns an empty state.
     fn state(&self, leaf: &Arc<RangeLeaf>) -> Option<LeafState> {
         self.counted.lock().take().or_else(|| LeafState::of_part(leaf.clone(), self.min, self.max))
     }
 }
 
-/// Where the runs of an object count.
+/// Which state an object's runs are added to.
 #[derive(Clone, Copy)]
 enum Counts {
     Rest,
@@ -189,7 +189,7 @@ impl States {
         states.map(|state| state.heap_bytes() as u64).sum()
     }
 
-    /// Counts runs whose numbers in the directory are enough, and leaves those that are to be read.
+    /// Counts the runs that the directory alone can answer. The others stay in `sources` to be read.
     fn count_whole_runs(&mut self, leaf: &RangeLeaf, sources: &mut Sources, stats: &mut QueryStats, work: &Work) -> Result<(), QueryError> {
         let by_directory = leaf.needs().lines != LineNeed::Bytes;
         let mut held = work.budget().hold_nothing();

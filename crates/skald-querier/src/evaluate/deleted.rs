@@ -1,4 +1,4 @@
-//! Leaves out what tenants deleted and compactors did not yet take out of the store.
+//! Masks rows that tenants have deleted but the compactor has not yet removed from the store.
 
 use super::Outcome;
 use super::filter::skip_blocks;
@@ -19,15 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Blocks that are read at a time.
+/// Maximum number of concurrent block reads.
 const READS_AT_ONCE: usize = 4;
 
-/// A run, by its stream and its place there.
+/// The index of a stream, and of a run within it.
 type RunPlace = (usize, usize);
-/// Rows of a run that are deleted, or why that cannot be read.
+/// The deleted rows of a run, or the read error.
 type Gone = Result<Vec<u32>, String>;
 
-/// Takes the deleted rows out of [`RunSource::keep`](crate::sources::RunSource::keep). A run of which it cannot be read what is deleted is left out, with a warning.
+/// Removes deleted rows from [`RunSource::keep`](crate::sources::RunSource::keep). A run that cannot be read to find its deleted rows is
+/// skipped with a warning.
 pub(crate) async fn leave_out(
     reader: &Reader,
     tenants: &[TenantId],
@@ -82,7 +83,7 @@ pub(crate) async fn leave_out(
     Ok(sources)
 }
 
-/// Leaves out the runs that are deleted as a whole. The others, of which some rows may be deleted.
+/// Masks fully deleted runs. Returns the runs that may be partly deleted.
 fn take_whole_runs(sources: &mut Sources, owner: Option<&str>, deletion: &Deletion) -> Vec<RunPlace> {
     let mut searched = Vec::new();
     for (number, stream) in sources.streams.iter_mut().enumerate() {
@@ -105,7 +106,7 @@ fn take_whole_runs(sources: &mut Sources, owner: Option<&str>, deletion: &Deleti
     searched
 }
 
-/// What is deleted of each run.
+/// Finds the deleted rows of each run.
 async fn search(
     reader: &Reader,
     sources: &Sources,
@@ -144,7 +145,7 @@ async fn search(
     Ok(found)
 }
 
-/// What is deleted of the runs of a block, by object, block and stream.
+/// Finds the deleted rows of a block's runs, keyed by object, block and stream.
 async fn search_block(reader: Reader, deletion: Arc<Deletion>, unit: Unit) -> Result<Vec<((u64, u32, u32), Gone)>, QueryError> {
     let Unit::Block { block, runs } = unit else { return Ok(Vec::new()) };
     let name = |run: &UnitRun| (block.open.object.id(), block.number, run.run.stream);
@@ -152,7 +153,7 @@ async fn search_block(reader: Reader, deletion: Arc<Deletion>, unit: Unit) -> Re
         let why = format!("entries are missing from this answer: {}", chain(error));
         runs.iter().map(|run| (name(run), Err(why.clone()))).collect()
     };
-    // Rows are put together again by their lines.
+    // Reassembling rows requires their lines.
     let needs = Needs { lines: LineNeed::Bytes, columns: deletion.needs().columns.clone() };
     let ranges: Vec<Range<usize>> = runs.iter().map(|run| run.run.row_range()).collect();
     let extents = fetch::extents_needed(block.entry(), &needs, &FramesOf(&ranges));

@@ -1,4 +1,4 @@
-//! Leaves out blocks that cannot hold what a query looks for.
+//! Skips blocks that cannot contain a match.
 
 use crate::evaluate::Outcome;
 use crate::request::error::QueryError;
@@ -14,11 +14,11 @@ use skald_store::OpenObject;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Steps that it takes to find out what is asked about a unit.
+/// Cost of building the filter query for one unit, in steps.
 const STEPS_PER_UNIT: usize = 4;
-/// Blocks whose bits of a page are looked at in a step.
+/// Number of blocks checked against a filter page per step.
 const BLOCKS_PER_STEP: usize = 256;
-/// With more values than these, decoding a column costs less than searching it for each.
+/// Above this many values, decoding a column is cheaper than searching it for each one.
 const VALUE_SEARCHES_MAX: usize = 4;
 
 /// The units that may have a match. A filter that cannot be read passes everything: it costs time, not entries.
@@ -52,7 +52,7 @@ pub(crate) async fn skip_blocks(
     Ok(units)
 }
 
-/// False when the smallest and largest values of a block's fields keep all these runs from passing.
+/// False if the min/max bounds of the block's fields rule out all of `runs`.
 fn can_pass(block: &BlockRef, runs: &[UnitRun], fields: &FieldUse) -> bool {
     let Some(ranges) = &block.entry().ranges else { return true };
     fields.can_pass(|parser, name| {
@@ -61,7 +61,7 @@ fn can_pass(block: &BlockRef, runs: &[UnitRun], fields: &FieldUse) -> bool {
     })
 }
 
-/// False when a block has passed its filter by chance: the fetched columns lack the metadata values that a probe asks for.
+/// False if the filter match was a false positive: the fetched columns lack the metadata values that the probe requires.
 pub(super) fn has_metadata(block: &BlockRef, runs: &[UnitRun], raw: &RawBlock, decoder: &mut Decoder, probe: &Probe) -> bool {
     let mut searches = 0..VALUE_SEARCHES_MAX;
     probe.may_match(&mut |_, _| true, &mut |name, value| {
@@ -71,13 +71,13 @@ pub(super) fn has_metadata(block: &BlockRef, runs: &[UnitRun], raw: &RawBlock, d
     })
 }
 
-/// What a row of these runs must hold to satisfy a probe.
+/// The filter query that a row of these runs must match to satisfy `probe`.
 pub(super) fn query_for(block: &BlockRef, runs: &[UnitRun], probe: &Probe) -> FilterQuery {
     let names = probe.metadata_names();
     Question::new(block, runs, &names).filter_query(probe, &names)
 }
 
-/// The units, by unit the number of what is asked of its object's filters, and all that is asked.
+/// Returns the units, the index of each unit's filter query, and the distinct filter queries.
 fn ask(units: Vec<Unit>, probe: &Probe) -> (Vec<Unit>, Vec<Option<usize>>, Vec<(Arc<OpenObject>, FilterQuery)>) {
     let names = probe.metadata_names();
     let (mut numbers, mut queries) = (HashMap::<Question, usize>::new(), Vec::new());
@@ -93,7 +93,7 @@ fn ask(units: Vec<Unit>, probe: &Probe) -> (Vec<Unit>, Vec<Option<usize>>, Vec<(
     (units, asked, queries)
 }
 
-/// The blocks of an object that may hold what is asked; `None` where its filters cannot be read.
+/// The blocks of an object that may match `query`, or `None` if its filters cannot be read.
 async fn matching_blocks(reader: &Reader, open: Arc<OpenObject>, query: FilterQuery) -> Result<Option<BlockSet>, QueryError> {
     let filters = match &open.footer.filters {
         Ok(filters) => filters,
@@ -121,13 +121,14 @@ async fn matching_blocks(reader: &Reader, open: Arc<OpenObject>, query: FilterQu
     reader.work.steps(steps, find).await
 }
 
-/// What decides how a probe is asked of a block. Blocks of one object mostly share it.
+/// The properties of a block that determine its filter query. Usually the same for all blocks of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Question {
     object: u64,
-    /// By name of the probe: whether an asked-for stream of the block has a label of this name. It then decides filters on the name, not the metadata.
+    /// For each name in the probe: whether a selected stream in the block has such a label. If so, filters on that name apply to the label
+    /// instead of the metadata.
     is_label: Vec<bool>,
-    /// By name of the probe: whether the block has metadata of this name.
+    /// For each name in the probe: whether the block has such a metadata column.
     is_metadata: Vec<bool>,
 }
 
@@ -140,7 +141,7 @@ impl Question {
         }
     }
 
-    /// What a block must hold, in the words of the filters.
+    /// Translates a probe into a filter query.
     fn filter_query(&self, probe: &Probe, names: &[&str]) -> FilterQuery {
         let each = |probes: &[Probe]| probes.iter().map(|probe| self.filter_query(probe, names)).collect();
         let has = |holds: &[bool], name: &str| names.iter().zip(holds).any(|(known, holds)| *known == name && *holds);

@@ -1,10 +1,12 @@
-//! Log queries that take the first entries there are: directories know how many lie up to a time, so that what comes later is not read.
+//! Cutoff for log queries that simply take the first N entries. Directories give the entry count up to a time, so blocks past the cutoff
+//! need not be read.
 
 use crate::sources::StreamSources;
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::Timestamp;
 
-/// The time up to which there are at least as many entries as the plan wants, in its direction; `None` when there are not so many, or the plan may want others.
+/// The time by which the plan's limit is reached, in query direction. `None` if there are too few entries, or if the plan does not simply
+/// take the first ones.
 pub(crate) fn last_time(streams: &[StreamSources], plan: &LogPlan) -> Option<Timestamp> {
     if !plan.takes_first_entries() {
         return None;
@@ -14,7 +16,7 @@ pub(crate) fn last_time(streams: &[StreamSources], plan: &LogPlan) -> Option<Tim
     last_time_of(rows.collect(), plan.direction(), plan.limit())
 }
 
-/// The same of runs by their first and last time, and their rows.
+/// Like `last_time`, for runs given as first time, last time and row count.
 fn last_time_of(mut runs: Vec<(Timestamp, Timestamp, usize)>, direction: Direction, limit: usize) -> Option<Timestamp> {
     match direction {
         Direction::Forward => runs.sort_unstable_by_key(|(_, max, _)| *max),

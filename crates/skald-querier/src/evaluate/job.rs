@@ -1,4 +1,4 @@
-//! Fetched units, evaluated on the CPU pool into states that the jobs of one evaluation share.
+//! Jobs that evaluate fetched units on the CPU pool. The jobs of one evaluation share their states.
 
 use super::block::{DecodedBlock, FrameLines, Share};
 use super::lent::{Lent, selection};
@@ -25,29 +25,29 @@ use tracing::{Span, info_span};
 /// Everything that all jobs of one evaluation share.
 pub(super) struct Shared<E: Evaluation> {
     evaluation: Arc<E>,
-    /// Those of no part that no job uses.
+    /// Idle states that belong to no part.
     states: Mutex<Vec<E::State>>,
     parts: Mutex<FxHashMap<usize, OpenPart<E::State>>>,
-    /// Decoders that no job uses; they keep their buffers.
+    /// Idle decoders, kept to reuse their buffers.
     decoders: Mutex<Vec<Decoder>>,
     how: Reading,
     work: Work,
-    /// What the states hold.
+    /// Memory reserved for the states.
     held: Mutex<Held>,
     outcome: Mutex<Outcome>,
-    /// Of all reads of blocks together.
+    /// One span for all block reads.
     reading: OnceLock<Span>,
 }
 
-/// A part with units that are not through.
+/// A part with unfinished units.
 struct OpenPart<S> {
-    /// Those that no job uses.
+    /// Idle states.
     states: Vec<S>,
     units_left: usize,
     is_complete: bool,
 }
 
-/// The parts that some of the units are of.
+/// The parts that `units` belong to.
 fn open_parts<E: Evaluation>(evaluation: &E, units: &[Unit]) -> FxHashMap<usize, OpenPart<E::State>> {
     let mut parts = FxHashMap::default();
     for part in units.iter().filter_map(|unit| evaluation.part(unit)) {
@@ -56,11 +56,11 @@ fn open_parts<E: Evaluation>(evaluation: &E, units: &[Unit]) -> FxHashMap<usize,
     parts
 }
 
-/// A block, and those of its frames that are still to be read.
+/// A block and its unread frames.
 pub(super) type LazyBlock = (DecodedBlock, Vec<FrameEntry>);
 
 impl<E: Evaluation> Shared<E> {
-    /// For jobs that read `units` as `how` says; `outcome` is what was done before them.
+    /// `outcome` carries the stats and warnings of earlier work.
     pub(super) fn new(evaluation: Arc<E>, units: &[Unit], how: Reading, work: &Work, outcome: Outcome) -> Self {
         Shared {
             parts: Mutex::new(open_parts(evaluation.as_ref(), units)),
@@ -80,9 +80,9 @@ impl<E: Evaluation> Shared<E> {
         self.reading.get_or_init(|| info_span!("read blocks"))
     }
 
-    /// The states of no part, and what was done; once all jobs have ended.
+    /// Takes the outcome and the states that belong to no part. Call this after all jobs have finished.
     pub(super) fn take_result(&self) -> (Vec<E::State>, Outcome) {
-        // States are counted until the request has ended.
+        // The states stay charged to the budget until the request ends.
         self.work.keep(std::mem::replace(&mut *self.held.lock(), self.work.budget().hold_nothing()));
         (std::mem::take(&mut *self.states.lock()), std::mem::take(&mut *self.outcome.lock()))
     }
@@ -95,7 +95,7 @@ impl<E: Evaluation> Shared<E> {
         self.how.laziness
     }
 
-    /// Whether nothing between two times can change the result any more.
+    /// Whether entries between `min` and `max` can no longer change the result.
     pub(super) fn is_settled(&self, min: Timestamp, max: Timestamp) -> bool {
         self.states.lock().iter().any(|state| state.is_settled(min, max))
     }
@@ -119,7 +119,7 @@ impl<E: Evaluation> Shared<E> {
         outcome.warnings.push(format!("entries are missing from this answer: {}", chain(error)));
     }
 
-    /// Lends a state of a part to `work`. Of each part, at most as many states exist as jobs run at a time.
+    /// Lends one of the part's states to `work`. A part never has more states than there are concurrent jobs.
     fn with_state<T>(
         &self,
         part: Option<usize>,
@@ -142,7 +142,7 @@ impl<E: Evaluation> Shared<E> {
         result
     }
 
-    /// One unit of a part is through; the last one finishes it.
+    /// Marks one unit of a part as done. The last unit finishes the part.
     fn unit_is_through(&self, part: Option<usize>, is_readable: bool) -> Result<(), QueryError> {
         let Some(part) = part else { return Ok(()) };
         let finished = {
@@ -160,7 +160,7 @@ impl<E: Evaluation> Shared<E> {
         Ok(held.resize(left)?)
     }
 
-    /// Evaluates fetched units; with lazy reading, gives back the blocks whose frames are to be read.
+    /// Evaluates fetched units. In lazy mode, returns the blocks whose frames still have to be read.
     pub(super) fn evaluate(&self, fetched: Vec<(Unit, Option<RawBlock>)>) -> Result<Vec<LazyBlock>, QueryError> {
         let (mut stats, mut lazy) = (QueryStats::default(), Vec::new());
         for (unit, raw) in fetched {
@@ -223,7 +223,7 @@ impl<E: Evaluation> Shared<E> {
         if self.needs().lines == LineNeed::Bytes { block.wanted_shares(frame, state) } else { block.shares(frame).collect() }
     }
 
-    /// Decodes the lines that are needed of a frame and evaluates its rows. False, with a warning, where it is damaged.
+    /// Decodes the needed lines of a frame and evaluates its rows. Adds a warning and returns false if the frame is corrupt.
     fn add_frame(
         &self,
         state: &mut Lent<'_, E::State>,

@@ -1,4 +1,4 @@
-//! A state while a job has it: rows are added in slices, and what it holds is counted.
+//! A state borrowed by a job. Adds rows in slices and tracks the state's memory.
 
 use super::state::State;
 use crate::request::budget::Held;
@@ -8,21 +8,20 @@ use parking_lot::Mutex;
 use skald_logql::exec::{Batch, Selection, Stats};
 use std::ops::Range;
 
-/// Rows, and bytes of lines, that are evaluated before a job looks again whether somebody still waits.
+/// Maximum rows and line bytes evaluated between cancellation checks.
 pub(super) const SLICE_ROWS: usize = 4096;
 pub(super) const SLICE_BYTES: usize = 128 << 10;
 
-/// A state while a job has it.
 pub(super) struct Lent<'a, S> {
     pub(super) state: S,
-    /// Bytes of it that are counted.
+    /// Bytes already charged to the budget.
     pub(super) counted: u64,
     pub(super) held: &'a Mutex<Held>,
     pub(super) work: &'a Work,
 }
 
 impl<S: State> Lent<'_, S> {
-    /// Adds rows slice by slice, as long as somebody waits.
+    /// Adds rows in slices, checking for cancellation before each.
     pub(super) fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, QueryError> {
         let mut slices = slices(batch);
         if let [_] = slices[..] {
@@ -41,7 +40,7 @@ impl<S: State> Lent<'_, S> {
         Ok(stats)
     }
 
-    /// Counts what the state has grown by.
+    /// Charges the state's growth to the budget.
     pub(super) fn settle(&mut self) -> Result<(), QueryError> {
         let bytes = self.state.heap_bytes() as u64;
         let mut held = self.held.lock();
@@ -52,7 +51,7 @@ impl<S: State> Lent<'_, S> {
     }
 }
 
-/// Cuts the rows of a batch so that each part is evaluated quickly.
+/// Splits a batch into slices that are each quick to evaluate.
 pub(super) fn slices(batch: &Batch<'_>) -> Vec<Range<usize>> {
     let bytes = |rows: Range<usize>| batch.lines.filter(|lines| !lines.bytes.is_empty()).map_or(0, |lines| lines.byte_len(rows));
     let (mut found, mut start) = (Vec::with_capacity(1), 0);
@@ -67,7 +66,7 @@ pub(super) fn slices(batch: &Batch<'_>) -> Vec<Range<usize>> {
     found
 }
 
-/// What is selected of some rows, counted from the first of them.
+/// The part of `selection` within `rows`, relative to `rows.start`.
 pub(super) fn part(selection: &Selection, rows: &Range<usize>) -> Selection {
     match selection {
         Selection::All => Selection::All,

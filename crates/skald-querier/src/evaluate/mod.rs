@@ -1,4 +1,4 @@
-//! From sources to states: which blocks to read, and their evaluation on the CPU pool.
+//! Turns sources into states: chooses the blocks to read and evaluates them on the CPU pool.
 
 mod block;
 mod columnar;
@@ -16,7 +16,7 @@ use crate::request::stats::QueryStats;
 use crate::sources::Sources;
 use skald_logql::exec::{Needs, Pipeline, Probe, Reduction};
 
-/// What an evaluation did, beside its states.
+/// The stats and warnings of an evaluation.
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub(crate) stats: QueryStats,
@@ -43,7 +43,7 @@ impl Reading {
     }
 }
 
-/// Whether blocks are read whole, or frame by frame until the state is settled: for queries that want few rows and filter none.
+/// Whether blocks are read whole, or frame by frame until the state is settled. The latter suits unfiltered queries with a small limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Laziness {
     Whole,
@@ -52,7 +52,7 @@ pub(crate) enum Laziness {
 }
 
 impl Outcome {
-    /// Warnings and work of the sources and of their reading together.
+    /// Combines these warnings and stats with those of `sources`.
     pub(crate) fn joined(self, sources: Sources) -> (Vec<String>, QueryStats) {
         let (mut warnings, mut stats) = (sources.warnings, sources.stats);
         warnings.extend(self.warnings);

@@ -1,7 +1,7 @@
 //! Evaluates sources in parallel: blocks are fetched, then decoded and evaluated on the CPU pool, a bounded number at a time.
 //!
-//! What is fetched and decoded is taken from the query's budget before, what states grow by after each unit. A job looks every few thousand rows
-//! whether somebody still waits.
+//! Memory for fetching and decoding is reserved from the query's budget up front; state growth is charged after each unit. Jobs check for
+//! cancellation every few thousand rows.
 
 use super::job::{LazyBlock, Shared};
 use super::state::{Evaluation, State, Together};
@@ -17,17 +17,17 @@ use skald_store::ReadError;
 use std::sync::Arc;
 use tracing::{Instrument, instrument};
 
-/// Raw bytes of rows that one job evaluates at most, beside the unit that passes the bound.
+/// Maximum raw row bytes per job. A single unit may exceed it.
 const JOB_BYTES: u64 = 2 << 20;
-/// Fewer raw bytes than these are not worth a thread of their own.
+/// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
-/// What a job may hold beside its state, in raw bytes of rows: as they are stored, decoded, and copied where they are taken apart.
+/// A job's memory use, excluding its state, as a multiple of its raw row bytes. Covers stored bytes, decoded rows and parsing copies.
 const JOB_HOLDS: u64 = 8;
-/// Blocks that one job reads at a time.
+/// Maximum number of concurrent block reads per job.
 const FETCHES_MAX: usize = 8;
 
 impl Reader {
-    /// Evaluates `units` in their order, several at a time; the states, to be merged by the caller.
+    /// Evaluates `units` in order, several at a time. Returns the states for the caller to merge.
     ///
     /// A block that cannot be read is left out, with a warning.
     pub(crate) async fn evaluate<S: State>(
@@ -46,7 +46,7 @@ impl Reader {
         Ok((filter::skip_blocks(self, units, &reading.probe, reading.reduction.fields(), &mut outcome).await?, outcome))
     }
 
-    /// As [`Reader::evaluate`], but no unit is skipped. The states are those of no part; `outcome` is what was done before.
+    /// Like [`Reader::evaluate`], but skips no units. Returns the states that belong to no part, and adds to `outcome`.
     #[instrument(name = "evaluate", skip_all)]
     pub(crate) async fn read<E: Evaluation>(
         &self,
@@ -63,8 +63,8 @@ impl Reader {
         Ok(shared.take_result())
     }
 
-    /// How many jobs run at a time, and the raw bytes of each: so that they take half of the budget at most, and keep the pool busy. `bytes` are those of
-    /// all: few of them are shared out among the threads too.
+    /// Returns the job concurrency and the raw bytes per job, chosen to keep the pool busy within half of the budget. `bytes` is the total;
+    /// a small total is also spread over the threads.
     fn jobs(&self, bytes: u64) -> (usize, u64) {
         let half = self.work.budget().limit() / 2;
         let share = (bytes / self.pool.threads() as u64).max(SHARE_MIN);
@@ -91,7 +91,7 @@ impl Reader {
         Ok(())
     }
 
-    /// What a unit needs of its block; nothing for a chunk of memory, or where it cannot be read.
+    /// Fetches the parts of its block that a unit needs. The block is `None` for an in-memory chunk or after a read error.
     async fn fetch<E: Evaluation>(&self, unit: Unit, shared: &Shared<E>) -> Result<(Unit, Option<RawBlock>), QueryError> {
         let Unit::Block { block, runs } = &unit else { return Ok((unit, None)) };
         let extents = fetch::extents_needed(block.entry(), shared.needs(), &FramesOf(&shared.rows_at_once(runs)));
@@ -112,7 +112,7 @@ impl Reader {
         Ok(raw.inspect(|raw| shared.note_fetched(raw.bytes)))
     }
 
-    /// Reads the frames of a block from the end that the query begins at, until the state is settled.
+    /// Reads a block's frames in query direction until the state is settled.
     async fn read_frames<E: Evaluation>(&self, (block, frames): LazyBlock, shared: &Arc<Shared<E>>) -> Result<(), QueryError> {
         let block = Arc::new(block);
         let mut frames: Vec<(Timestamp, Timestamp, FrameEntry)> =

@@ -1,38 +1,37 @@
-//! What evaluates batches, and which units it evaluates together.
+//! Traits for evaluating batches and for grouping units into parts.
 
 use crate::sources::unit::Unit;
 use skald_logql::exec::{Batch, EvalError, Selection, Stats};
 use skald_model::Timestamp;
 
-/// What evaluates batches: the state of a leaf, or a collector of lines.
+/// A consumer of batches: a leaf's state or a log collector.
 pub(crate) trait State: Send + 'static {
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
-    /// The selected rows that may count, as far as that can be told without their whole lines.
+    /// Narrows `selection` as far as possible without the full lines.
     fn rows_wanted(&self, _batch: &Batch<'_>, selection: &Selection) -> Selection {
         selection.clone()
     }
     fn heap_bytes(&self) -> usize;
-    /// Whether nothing between two times can change the result any more.
+    /// Whether entries between `min` and `max` can no longer change the result.
     fn is_settled(&self, min: Timestamp, max: Timestamp) -> bool;
-    /// Whether later rows are better added first.
+    /// Whether it is better to add the newest rows first.
     fn is_backward(&self) -> bool {
         false
     }
 }
 
-/// Which units count together.
+/// Groups units into parts.
 ///
-/// Units of one part are evaluated into states of their own, which are handed over once the last of them is through; parts mostly end one
-/// after the other. Units of no part share states to the end.
+/// Each part has its own states, which are handed over when its last unit is done. Parts usually finish one after another. Units without a
+/// part share their states until the end.
 pub(crate) trait Evaluation: Send + Sync + 'static {
     type State: State;
 
-    /// The part of a unit.
     fn part(&self, unit: &Unit) -> Option<usize>;
 
     fn new_state(&self, part: Option<usize>) -> Self::State;
 
-    /// Takes the states of a part; it is complete unless one of its units could not be read. `rest` is a state of no part.
+    /// Receives a finished part's states. `is_complete` is false if one of its units was unreadable. `rest` belongs to no part.
     fn finish_part(&self, part: usize, states: Vec<Self::State>, is_complete: bool, rest: &mut Self::State) -> Result<(), EvalError>;
 }
 

@@ -1,7 +1,7 @@
-//! The times of entries that the interval of a log query leaves.
+//! Applies a log query's `interval`: picks the timestamps of the entries to keep.
 //!
-//! Rows are read in the order of the query, in rounds that double, until there are as many times as the query wants. What has to wait for rows that
-//! overlap in time is a number for each entry.
+//! Rows are read in query order, in rounds of doubling size, until there are enough timestamps. While waiting for rows that overlap in
+//! time, only one number per entry is buffered.
 
 use crate::evaluate::state::State;
 use crate::evaluate::{Laziness, Outcome, Reading};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// Blocks and chunks that are read in the first round.
 const FIRST_ROUND: usize = 16;
 
-/// Chooses times from `units`, which are ordered as the query reads them.
+/// Picks timestamps from `units`, which must be in query order.
 pub(crate) async fn thin(
     reader: &Reader,
     thinning: &Arc<Thinning>,

@@ -1,4 +1,4 @@
-//! Labels and fields that are found by looking at streams and lines.
+//! Endpoints for detected labels and detected fields.
 
 use super::metadata::selected;
 use super::{Asked, Refused, asked, json};
@@ -16,9 +16,9 @@ use serde_json::{Map, Value};
 use skald_logql::ast::Expr;
 use std::time::Duration;
 
-/// Lines that are looked at, where a request does not say.
+/// Default number of lines to inspect.
 const LINE_LIMIT_DEFAULT: u64 = 100;
-/// Fields or values of an answer, where a request does not say.
+/// Default number of fields or values in a response.
 const LIMIT_DEFAULT: u64 = 1000;
 
 pub(super) async fn labels(State(querier): State<Querier>, request: Request) -> Result<Response, Refused> {
@@ -45,7 +45,7 @@ pub(super) async fn values(State(querier): State<Querier>, Path(name): Path<Stri
     Ok(answer(members, &warnings))
 }
 
-/// Fields of the newest lines of a query, how many the client wants, and what is missing.
+/// Detects the fields in a query's newest lines. Also returns the client's limit and any warnings.
 async fn detect(querier: &Querier, asked: Asked) -> Result<(Fields, u64, Vec<String>), Refused> {
     let Asked { caller, params, .. } = asked;
     let (start, end) = params.bounds(querier.now())?;
@@ -66,7 +66,7 @@ async fn detect(querier: &Querier, asked: Asked) -> Result<(Fields, u64, Vec<Str
     let work = caller.work().clone();
     let find = move |Answer { data, warnings, .. }| match data {
         AnswerData::Entries(entries) => {
-            // The entries are copied once to stand by stream.
+            // Grouping by stream copies the entries once.
             let _copied = work.budget().hold(entries.heap_bytes() as u64)?;
             Ok((detected_fields::detect(&entries.categorised()), warnings))
         }

@@ -1,4 +1,4 @@
-//! What a query did, operator by operator, as JSON.
+//! Renders a query's per-operator profile as JSON.
 
 use crate::queries::answer::{Answer, AnswerData};
 use crate::request::error::QueryError;
@@ -17,7 +17,7 @@ pub(crate) fn encode(profiler: &Profiler, answer: &Answer) -> Result<Vec<u8>, Qu
     Ok(body.to_string().into_bytes())
 }
 
-/// The plan with all that was measured.
+/// The plan, annotated with its measurements.
 fn plan(measured: &Measured, answer: &Answer) -> Value {
     let kind = match answer.data {
         AnswerData::Entries(_) => "log",

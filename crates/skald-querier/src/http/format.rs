@@ -1,11 +1,11 @@
-//! Queries in their readable form.
+//! The query formatting endpoint.
 
 use super::{Refused, params_of};
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-/// The query in its readable form; it needs no tenant, and its errors are JSON.
+/// Pretty-prints a query. Needs no tenant and reports errors as JSON.
 pub(super) async fn format_query(request: Request) -> Result<Response, Refused> {
     let params = params_of(request).await?;
     let (status, answer) = match skald_logql::parse(params.get("query")) {

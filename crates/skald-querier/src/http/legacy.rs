@@ -1,4 +1,4 @@
-//! Log queries in the form that clients of old ask and read.
+//! The legacy log query API.
 
 use super::{Asked, Refused, asked, json};
 use crate::queries::answer::{Answer, AnswerData};
@@ -25,7 +25,7 @@ pub(super) async fn query(State(querier): State<Querier>, request: Request) -> R
     let work = caller.work().clone();
     let encode = move |Answer { data, warnings, stats }| match data {
         AnswerData::Entries(entries) => {
-            // The entries are copied once to stand by stream.
+            // Grouping by stream copies the entries once.
             let _copied = work.budget().hold(entries.heap_bytes() as u64)?;
             encode::legacy_streams(&entries.streams(), &warnings, &stats, &work)
         }
@@ -34,7 +34,7 @@ pub(super) async fn query(State(querier): State<Querier>, request: Request) -> R
     Ok(json(querier.query_and(&caller, request, encode).await?))
 }
 
-/// The query with `|~ "regexp"` behind it. It stands on a line of its own, in case that the query ends in a comment.
+/// Appends `|~ "regexp"` to the query, on a new line in case the query ends in a comment.
 fn with_regexp(query: &str, regexp: &str) -> Result<String, QueryError> {
     match skald_logql::parse(query)? {
         Expr::Metric(_) => Err(LOG_ONLY),

@@ -1,4 +1,4 @@
-//! What a tenant may see of its limits.
+//! Endpoints that show a tenant its limits.
 
 use super::Refused;
 use crate::queries::querier::Querier;
@@ -33,7 +33,7 @@ const PUBLISHED: [&str; 18] = [
     "volume_max_series",
 ];
 
-/// Limits and features, for Grafana's Logs Drilldown. Patterns are found in stored entries, so they are there whenever entries are.
+/// Limits and features for Grafana's Logs Drilldown. Patterns are computed from stored entries, so they are always enabled.
 pub(super) async fn drilldown(State(querier): State<Querier>, request: Request) -> Result<Response, Refused> {
     let limits = published(&querier, &request)?;
     let answer = json!({ "limits": limits, "pattern_ingester_enabled": true, "version": LOKI_VERSION });
@@ -46,7 +46,7 @@ pub(super) async fn tenant(State(querier): State<Querier>, request: Request) -> 
     Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], limits).into_response())
 }
 
-/// The limits of the tenant that the header names: it is read here also where requests need none.
+/// The limits of the tenant named in the header. The header is honoured here even if requests do not require it.
 fn published(querier: &Querier, request: &Request) -> Result<Map<String, Value>, Refused> {
     let tenant = Asker::found(request.extensions()).named_tenant().map_err(Refused::Tenancy)?;
     Ok(shown(querier.caller(vec![tenant], QueryTags::default()).limits()))
@@ -54,7 +54,7 @@ fn published(querier: &Querier, request: &Request) -> Result<Map<String, Value>,
 
 fn shown(limits: &Limits) -> Map<String, Value> {
     let mut all = serde_json::to_value(limits).expect("limits are a map with text keys");
-    // Those that do not exist here are switches that are off.
+    // Limits that Skald does not have are feature flags; report them as off.
     let mut value = |name: &str| all.get_mut(name).map_or(json!(false), Value::take);
     PUBLISHED.iter().map(|name| ((*name).to_owned(), value(name))).collect()
 }

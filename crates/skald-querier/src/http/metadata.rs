@@ -15,7 +15,7 @@ use skald_logql::exec::Selector;
 use skald_logql::parse_matchers;
 use skald_model::TimeRange;
 
-/// Most selectors of one request for series.
+/// Maximum number of selectors in a series request.
 const SELECTORS_MAX: usize = 64;
 
 /// The inclusive window of a metadata request about `query`, as a half-open range.
@@ -27,7 +27,7 @@ fn window(querier: &Querier, caller: &Caller, params: &Params, query: &str) -> R
     Ok(both_inside(start, end))
 }
 
-/// The streams and the time that a request is about.
+/// The selector and time range of a request.
 pub(super) async fn selected(querier: &Querier, asked: &Asked) -> Result<(Selector, TimeRange), Refused> {
     let text = asked.params.get("query");
     let range = window(querier, &asked.caller, &asked.params, text)?;

@@ -34,7 +34,7 @@ use skald_runtime::{chain, query_of};
 use tower_http::compression::CompressionLayer;
 
 const FORM_BYTES_MAX: usize = 10 << 20;
-/// A form of answers that a client may ask for in vain; whatever else it asks for, it gets JSON.
+/// An unsupported response format. Clients that ask for any other format get JSON.
 const PARQUET: &[u8] = b"application/vnd.apache.parquet";
 const JSON: &str = "application/json; charset=UTF-8";
 
@@ -77,14 +77,13 @@ impl Querier {
     }
 }
 
-/// Who asks, with which parameters and headers.
 struct Asked {
     caller: Caller,
     params: Params,
     headers: HeaderMap,
 }
 
-/// Why a request is not answered, as it goes to the client.
+/// An error response.
 enum Refused {
     Tenancy(TenancyError),
     Query(QueryError),
@@ -138,7 +137,7 @@ async fn asked(querier: &Querier, request: Request) -> Result<Asked, Refused> {
     Ok(Asked { caller: caller.with_request_bytes(params.text_len()), params, headers })
 }
 
-/// Who asks: one tenant, or several where queries over several are allowed.
+/// Identifies the caller: one tenant, or several if multi-tenant queries are enabled.
 fn caller(querier: &Querier, asker: &Asker, headers: &HeaderMap, record: Record) -> Result<Caller, Refused> {
     let config = querier.config();
     let tenants = asker.tenants().map_err(Refused::Tenancy)?;

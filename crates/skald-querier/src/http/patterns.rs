@@ -1,4 +1,4 @@
-//! Patterns of lines.
+//! The log patterns endpoint.
 
 use super::{Asked, Refused, asked, json};
 use crate::queries::patterns::{Pattern, PatternsRequest};

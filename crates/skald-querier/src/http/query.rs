@@ -63,7 +63,7 @@ async fn answer(
     let encode = move |Answer { data, warnings, stats }| match data {
         AnswerData::Metric(result) => encode::metric(&result, &warnings, &stats, &work),
         AnswerData::Entries(entries) => {
-            // The entries are copied once to stand by stream.
+            // Grouping by stream copies the entries once.
             let _copied = work.budget().hold(entries.heap_bytes() as u64)?;
             let categorise = flags.iter().any(|flag| flag == encode::CATEGORIZE_LABELS);
             let streams = if categorise { entries.categorised() } else { entries.streams() };

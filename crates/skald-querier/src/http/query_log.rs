@@ -1,4 +1,4 @@
-//! One line in the log for each request and each tail when it ends, and the metrics of its end. That of a slow or failed query says what took the time.
+//! Logs one line and updates the metrics when a request or tail ends. For slow or failed queries, the line shows where the time went.
 
 use crate::metrics::{EndedQuery, OfKind};
 use crate::queries::querier::Querier;
@@ -13,24 +13,24 @@ use skald_runtime::trace_id;
 use std::time::Duration;
 use tracing::Span;
 
-/// Longest part of a query that is logged, in bytes.
+/// Logged queries are truncated to this length.
 const QUERY_BYTES_MAX: usize = 2048;
-/// Longest part of a header that is logged, in characters.
+/// Logged headers are truncated to this length.
 const HEADER_CHARS_MAX: usize = 128;
-/// Status for a client that left before the answer.
+/// Status for a client that disconnected before the response.
 const CLIENT_LEFT: u16 = 499;
-/// Longest part of an error that is logged, in bytes.
+/// Logged errors are truncated to this length.
 const ERROR_BYTES_MAX: usize = 512;
-/// Longest list of ingesters that is logged, in bytes.
+/// The logged list of ingesters is truncated to this length.
 const INGESTERS_BYTES_MAX: usize = 2048;
 /// Kind of requests for metadata and the like.
 const METADATA: &str = "metadata";
 
-/// Why a request is refused: an extension of its answer.
+/// Response extension with the reason why the request failed.
 #[derive(Clone)]
 pub(crate) struct Why(pub(crate) String);
 
-/// Logs and counts a request when it is answered, or when its client leaves.
+/// Logs and counts a request when it completes or its client disconnects.
 pub(crate) async fn observe(State(querier): State<Querier>, mut request: Request, next: Next) -> Response {
     let mut ending = Ending::of(&querier, &mut request);
     let response = next.run(request).await;
@@ -56,7 +56,7 @@ impl Context {
     }
 }
 
-/// The end of a request, logged and counted when this is dropped: with the status of its answer, or 499 where there was none before.
+/// Logs and counts a request when dropped, with the response's status, or 499 if there was no response.
 pub(crate) struct Ending {
     querier: Querier,
     started: Duration,
@@ -65,7 +65,7 @@ pub(crate) struct Ending {
     record: Record,
     status: u16,
     error: String,
-    /// What is known of the request goes into its trace, too.
+    /// The request's details are also recorded in its trace.
     span: Span,
     trace_id: Option<String>,
 }
@@ -75,7 +75,7 @@ impl Drop for Ending {
         let known = self.record.known();
         let took = self.querier.monotonic().saturating_sub(self.started);
         self.count(&known, took);
-        // Without a tenant nothing was asked of the data.
+        // A request without a tenant did not query any data.
         if !known.tenant.is_empty() {
             self.log(&known, took);
         }
@@ -83,7 +83,7 @@ impl Drop for Ending {
 }
 
 impl Ending {
-    /// Of a request that begins, which gets its [`Record`] here.
+    /// Starts tracking a request and attaches its [`Record`].
     pub(crate) fn of(querier: &Querier, request: &mut Request) -> Self {
         let endpoint = request.extensions().get::<MatchedPath>().map_or_else(String::new, |path| path.as_str().to_owned());
         let context = Context::of(request.headers());
@@ -92,7 +92,7 @@ impl Ending {
         Ending::new(querier, endpoint, context, record)
     }
 
-    /// Of a query of the ruler that begins.
+    /// Starts tracking a ruler query.
     pub(crate) fn of_rule(querier: &Querier, record: Record) -> Self {
         Ending::new(querier, "ruler".to_owned(), Context::default(), record)
     }
@@ -103,18 +103,18 @@ impl Ending {
         Ending { querier, started, endpoint, context, record, status: CLIENT_LEFT, error: String::new(), span, trace_id }
     }
 
-    /// With this answer.
+    /// Records the response's status and error.
     pub(crate) fn answered(&mut self, response: &Response) {
         let why = response.extensions().get::<Why>().map_or_else(String::new, |why| why.0.clone());
         self.ended(response.status(), why);
     }
 
-    /// With this status, and why, if not because all was done.
+    /// `error` is empty on success.
     pub(crate) fn ended(&mut self, status: StatusCode, error: String) {
         (self.status, self.error) = (status.as_u16(), error);
     }
 
-    /// Whether there was an answer, and nothing was missing from it.
+    /// Whether the request succeeded with a complete result.
     fn is_complete(&self, known: &Known) -> bool {
         self.status < 400 && self.error.is_empty() && known.warnings == 0 && known.stats.is_complete()
     }
@@ -137,7 +137,7 @@ impl Ending {
         }
     }
 
-    /// Whether somebody should know of it: it failed, or took long. A tail may take as long as it likes.
+    /// Whether the request had a server error or was slow. Tails never count as slow.
     fn is_remarkable(&self, known: &Known, took: Duration) -> bool {
         let slow = self.querier.config().querier.log_queries_longer_than;
         self.status >= 500 || (!slow.is_zero() && took > slow && known.kind != Some("tail"))
@@ -201,7 +201,7 @@ fn label(endpoint: &str) -> String {
     words.collect::<Vec<_>>().join("_")
 }
 
-/// The beginning of a text that is too long for a log line.
+/// Truncates `text` at a character boundary.
 fn cut(text: &str, bytes_max: usize) -> &str {
     let mut end = text.len().min(bytes_max);
     while !text.is_char_boundary(end) {

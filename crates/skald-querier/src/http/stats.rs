@@ -1,4 +1,4 @@
-//! What a selector would read.
+//! The index stats endpoint: how much data a selector would read.
 
 use super::{Asked, Refused, asked, json};
 use crate::queries::querier::Querier;

@@ -22,27 +22,27 @@ use skald_runtime::tenancy::TenancyError;
 use std::time::Duration;
 
 const PING_EVERY: Duration = Duration::from_secs(1);
-/// How long a client may leave a message in its socket before it counts as gone.
+/// How long a send may block before the client is considered disconnected.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
-/// How long the end of a tail may take: what waits, the reason, the client's answer to it.
+/// Timeout for closing a tail: sending pending messages and the close frame, and receiving the client's reply.
 const CLOSE_WAIT: Duration = Duration::from_secs(2);
-/// Largest frame that a client may send; it has nothing to say.
+/// Maximum size of a client frame. Clients are not expected to send data.
 const FRAME_BYTES_MAX: usize = 64 << 10;
 /// Longest reason that a close frame holds.
 const REASON_BYTES_MAX: usize = 123;
-/// Why tails end when the process does.
+/// The close reason at shutdown.
 const STOPPING: &str = "the server is shutting down";
 
 pub(super) async fn tail(State(querier): State<Querier>, request: Request) -> Response {
     upgrade(querier, request, false).await
 }
 
-/// The oldest route, with the oldest form of messages.
+/// The legacy route, which uses the legacy message format.
 pub(super) async fn legacy(State(querier): State<Querier>, request: Request) -> Response {
     upgrade(querier, request, true).await
 }
 
-/// A tail, and how its messages are written.
+/// A tail request and its encoding flags.
 struct Wanted {
     request: TailRequest,
     flags: Vec<String>,
@@ -91,15 +91,15 @@ async fn begin(querier: &Querier, request: Request, legacy: bool) -> Result<(Web
 
 /// Why a tail ended.
 enum End {
-    /// The client left, or takes nothing.
+    /// The client disconnected or stopped reading.
     ClientGone,
-    /// The process stops.
+    /// The process is shutting down.
     Stopping,
     Failed(QueryError),
 }
 
 impl End {
-    /// For the log. That its client left is how a tail should end.
+    /// The error to log. Empty for a client disconnect, which is the normal way for a tail to end.
     fn why(&self) -> String {
         match self {
             End::ClientGone => String::new(),
@@ -126,7 +126,7 @@ async fn serve(querier: &Querier, caller: &Caller, wanted: Wanted, socket: WebSo
     drop(running);
 }
 
-/// Serves a tail until there is a reason not to.
+/// Serves a tail and returns why it ended.
 async fn follow(caller: &Caller, writer: &mut Writer<'_>, frames: &mut SplitStream<WebSocket>) -> End {
     let (querier, outbox, wanted) = (writer.querier, writer.outbox, writer.wanted);
     tokio::select! {
@@ -138,7 +138,7 @@ async fn follow(caller: &Caller, writer: &mut Writer<'_>, frames: &mut SplitStre
     }
 }
 
-/// Sends what waits and then the reason, and waits for the client's answer to it.
+/// Sends pending messages and the close frame, then waits for the client's reply.
 async fn say_goodbye(end: End, writer: &mut Writer<'_>, frames: &mut SplitStream<WebSocket>) {
     let frame = match end {
         End::ClientGone => return,
@@ -146,12 +146,12 @@ async fn say_goodbye(end: End, writer: &mut Writer<'_>, frames: &mut SplitStream
         End::Failed(error) => close_frame(close_code::ERROR, &text_of(&error)),
     };
     writer.run().await;
-    // A client that is gone needs no goodbye.
+    // The client may already have disconnected.
     let _ = writer.sink.send(Frame::Close(Some(frame))).await;
     until_left(frames).await;
 }
 
-/// What the client is told of an error.
+/// The error message for the client.
 fn text_of(error: &QueryError) -> String {
     match error.kind() {
         ErrorKind::Internal | ErrorKind::Corrupt => chain(error),
@@ -168,12 +168,12 @@ fn close_frame(code: u16, reason: &str) -> CloseFrame {
     CloseFrame { code, reason: reason[..end].into() }
 }
 
-/// Reads until the client closes or is gone; answers to pings go out on the way.
+/// Reads until the client closes or disconnects. Reading also answers pings.
 async fn until_left(frames: &mut SplitStream<WebSocket>) {
     while let Some(Ok(_)) = frames.next().await {}
 }
 
-/// Sends what is in the outbox, and pings.
+/// Sends outbox messages and pings.
 struct Writer<'a> {
     sink: SplitSink<WebSocket, Frame>,
     outbox: &'a Outbox,
@@ -183,7 +183,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Returns when the outbox is closed and empty, or the client takes nothing any more.
+    /// Returns when the outbox is closed and empty, or the client stops reading.
     async fn run(&mut self) {
         let clock = self.querier.clock().clone();
         let mut ping_at = clock.monotonic() + PING_EVERY;

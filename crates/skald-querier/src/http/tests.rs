@@ -51,7 +51,7 @@ async fn send(world: &World, request: axum::http::request::Builder, body: impl I
     Replied { status: parts.status.as_u16(), headers: parts.headers, bytes }
 }
 
-/// With the span of time that has entries.
+/// Sends a request over the time range of the test data.
 async fn ask(world: &World, path: &str, parameters: &str) -> Replied {
     let uri = format!("{path}?start={START}&end={}&{parameters}", START + 3600);
     send(world, Request::get(uri), Body::empty()).await
@@ -167,13 +167,13 @@ async fn forms_are_read_up_to_their_bound_and_joined_with_the_url() {
         let found = send(&world, post(span.clone(), kind), form.clone()).await.json();
         assert_eq!(found["data"], serde_json::json!([{"app": "b"}]), "{kind}");
     }
-    // What is no form is not read.
+    // A body that is not a form is ignored.
     let found = send(&world, post(span.clone(), "application/json"), form.clone()).await.json();
     assert_eq!(found["data"].as_array().map(Vec::len), Some(2));
     let both = format!("{span}&match[]={}", escaped(r#"{app="a"}"#));
     let found = send(&world, post(both, "application/x-www-form-urlencoded"), form.clone()).await.json();
     assert_eq!(found["data"].as_array().map(Vec::len), Some(2));
-    // The body comes before the URL.
+    // The body takes precedence over the URL.
     let labels = format!("/loki/api/v1/labels?start={START}&end={}&query={}", START + 3600, escaped(r#"{app="b"}"#));
     let form = format!("query={}", escaped(r#"{app="a"}"#));
     let found = send(&world, post(labels, "application/x-www-form-urlencoded"), form).await.json();

@@ -1,4 +1,4 @@
-//! Volumes.
+//! The volume endpoints.
 
 use super::{Asked, Refused, asked, json};
 use crate::queries::answer::{Answer, AnswerData};
@@ -24,7 +24,7 @@ async fn answer(querier: &Querier, asked: Asked, is_range: bool) -> Result<Respo
     let Asked { caller, params, .. } = asked;
     let (start, end) = params.bounds(querier.now())?;
     check_order(start, end)?;
-    // A step is checked also where it has no use.
+    // The step is validated even if it is not used.
     let step = params.step(start, end)?;
     caller.work().record().asked_about(params.get("query"), (start, end), is_range.then_some(step));
     let limit = params.volume_limit()?;

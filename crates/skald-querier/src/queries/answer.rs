@@ -3,15 +3,14 @@ use skald_logql::exec::{LogEntries, MetricResult};
 
 /// The answer to a query.
 pub struct Answer {
-    /// Lines or numbers.
     pub data: AnswerData,
-    /// What is missing from it, if anything.
+    /// Describes any missing data.
     pub warnings: Vec<String>,
     pub stats: QueryStats,
 }
 
 impl Answer {
-    /// Leaves the first series in, as many as the tenant may have, and says so.
+    /// Truncates the result to `max` series, with a warning if any are dropped.
     pub(crate) fn cut_series(&mut self, max: usize) {
         let series = match &mut self.data {
             AnswerData::Metric(MetricResult::Vector(samples)) => {
@@ -32,7 +31,7 @@ impl Answer {
         }
     }
 
-    /// Steps that it takes to write it down.
+    /// Cost of encoding the answer, in steps.
     pub(crate) fn steps(&self) -> usize {
         const PER_NUMBER: usize = 4;
         const BYTES_PER_STEP: usize = 16;
@@ -43,7 +42,6 @@ impl Answer {
     }
 }
 
-/// Lines or numbers.
 pub enum AnswerData {
     Entries(LogEntries),
     Metric(MetricResult),

@@ -1,4 +1,4 @@
-//! Which fields lines have: structured metadata, what the query's own stages made, and what JSON and logfmt lines hold.
+//! Detects the fields of log lines: structured metadata, labels extracted by the query's stages, and JSON and logfmt keys.
 
 use skald_logql::exec::{FieldParser, FieldReader, JsonPaths, LabelSet, LogEntry, LogStream};
 use skald_logql::units::{parse_float, parse_go_duration, parse_size};
@@ -6,10 +6,9 @@ use skald_model::Labels;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-/// Labels that tell of an error.
+/// Labels that report a pipeline error.
 const ERRORS: [&str; 2] = ["__error__", "__error_details__"];
 
-/// A field of lines.
 #[derive(Debug, Default)]
 pub(crate) struct Field {
     kind: Kind,
@@ -22,7 +21,7 @@ pub(crate) struct Field {
     typed_by: Option<usize>,
 }
 
-/// What the values of a field are.
+/// The type of a field's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum Kind {
     Int,
@@ -64,14 +63,14 @@ impl Kind {
     }
 }
 
-/// The fields of lines, found one by one.
+/// The fields detected so far.
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
     names: Vec<String>,
     fields: HashMap<String, Field>,
 }
 
-/// The fields of all entries, those of the first lines first.
+/// The fields of all entries, in order of appearance.
 pub(crate) fn detect(streams: &[LogStream]) -> Fields {
     let (mut fields, mut reader) = (Fields::default(), FieldReader::default());
     for (number, stream) in streams.iter().enumerate() {
@@ -90,7 +89,7 @@ impl Fields {
         for (name, value) in entry.metadata.iter().chain(&entry.parsed) {
             self.add_value(stream, name, value);
         }
-        // What stages of the query made is no metadata either.
+        // Labels extracted by the query's stages are not metadata either.
         let mut found: Vec<String> = entry.parsed.iter().map(|(name, _)| name.clone()).collect();
         let parser = reader.read(labels, &entry.line, |name, value| {
             found.push(name.to_owned());
@@ -115,7 +114,7 @@ impl Fields {
         }
         let field = self.fields.entry(name.to_owned()).or_default();
         let kind = Kind::of(value);
-        // The first value of a stream decides, and the last stream over those before.
+        // A stream's first value sets the type, and later streams override earlier ones.
         if field.typed_by != Some(stream) {
             (field.typed_by, field.kind) = (Some(stream), kind);
         }
@@ -219,7 +218,7 @@ mod tests {
         assert_eq!(detect(&streams).to_json(1)[0]["type"], "float");
     }
 
-    /// It would take long if the line were read anew for each field.
+    /// This would be slow if the line were parsed again for each field.
     #[test]
     fn a_line_of_many_fields_is_walked_through_once() {
         let members: Vec<String> = (0..5_000).map(|at| format!("\"f.{at}\":{at}")).collect();

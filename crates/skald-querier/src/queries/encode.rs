@@ -1,4 +1,4 @@
-//! Answers as JSON, written straight into one buffer in the member order that clients read as a stream.
+//! Encodes responses as JSON, directly into one buffer, in the key order that streaming clients expect.
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -49,7 +49,7 @@ pub fn streams(
     growing.finish(out)
 }
 
-/// An answer while it is written: counted, and given up when nobody waits for it.
+/// Tracks a response while it is encoded: charges its memory and checks for cancellation.
 struct Growing<'a> {
     work: &'a Work,
     held: Held,
@@ -73,7 +73,7 @@ impl<'a> Growing<'a> {
     }
 }
 
-/// An answer as it is sent: counted until the last byte of it has gone.
+/// An encoded response. It stays charged to the budget until its last byte is sent.
 pub(crate) struct Encoded {
     bytes: Vec<u8>,
     _held: Held,
@@ -100,7 +100,7 @@ pub fn log_stream(out: &mut Vec<u8>, stream: &LogStream, categorise: bool) {
     out.push(b'}');
 }
 
-/// The answer to a log query in its first form: label sets as text, times in RFC 3339, no envelope.
+/// A log response in the legacy format: label sets as text, RFC 3339 times, no envelope.
 pub fn legacy_streams(streams: &[LogStream], warnings: &[String], stats: &QueryStats, work: &Work) -> Result<Encoded, QueryError> {
     let mut growing = Growing::new(work, 0)?;
     let mut out = b"{\"streams\":".to_vec();
@@ -123,7 +123,7 @@ pub fn legacy_streams(streams: &[LogStream], warnings: &[String], stats: &QueryS
     growing.finish(out)
 }
 
-/// A stream and its entries in the first form.
+/// A stream and its entries in the legacy format.
 pub fn legacy_stream(out: &mut Vec<u8>, stream: &LogStream) {
     out.extend_from_slice(b"{\"labels\":");
     text(out, stream.labels.to_string().as_bytes(), Html::Keep);
@@ -164,7 +164,7 @@ pub fn metric(result: &MetricResult, warnings: &[String], stats: &QueryStats, wo
     match result {
         MetricResult::Scalar { at, value } => {
             open(&mut out, "scalar", warnings);
-            // Milliseconds, unlike everywhere else: clients know it so.
+            // Clients expect milliseconds here, unlike everywhere else.
             let _ = write!(out, ",\"result\":[{},\"{}\"]", at.0.div_euclid(1_000_000), format_sample(*value));
         }
         MetricResult::Vector(samples) => {
@@ -232,7 +232,7 @@ pub fn series<'a>(series: impl IntoIterator<Item = &'a Labels>, warnings: &[Stri
     out
 }
 
-/// Every answer begins with its status, and with what is missing from it.
+/// Writes the status and warnings that start every response.
 fn begin(out: &mut Vec<u8>, warnings: &[String]) {
     out.extend_from_slice(b"{\"status\":\"success\"");
     if !warnings.is_empty() {
@@ -294,7 +294,7 @@ fn object<'a>(out: &mut Vec<u8>, pairs: impl Iterator<Item = (&'a str, &'a str)>
     out.push(b'}');
 }
 
-/// A message of a tail: `streams` are stream objects with commas between, `flags` are echoed.
+/// A tail message. `streams` holds comma-separated stream objects; `flags` are echoed.
 pub fn tail_message(streams: &[u8], missed: &[(Labels, Timestamp)], flags: &[String], warnings: &[String], legacy: bool) -> Vec<u8> {
     let mut out = Vec::with_capacity(streams.len() + 64 + 128 * missed.len());
     out.extend_from_slice(b"{\"streams\":[");
@@ -327,7 +327,7 @@ pub fn tail_message(streams: &[u8], missed: &[(Labels, Timestamp)], flags: &[Str
 
 /// A time as RFC 3339, with as many decimals as it needs.
 fn rfc3339(at: Timestamp) -> jiff::Timestamp {
-    // Every number of nanoseconds is a time in the years that jiff knows.
+    // Any `i64` of nanoseconds is within jiff's range.
     jiff::Timestamp::from_nanosecond(i128::from(at.0)).unwrap_or_default()
 }
 

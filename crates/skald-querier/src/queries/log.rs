@@ -76,7 +76,7 @@ impl Querier {
         Ok((states, warnings, stats))
     }
 
-    /// Evaluates units up to the last time that is wanted; those behind it only where something before it cannot be read.
+    /// Evaluates units up to `last_time`. Units past it are read only if an earlier one is unreadable.
     async fn evaluate_in_order<S: State>(
         &self,
         caller: &Caller,
@@ -103,7 +103,7 @@ impl Querier {
         Ok((states, outcome))
     }
 
-    /// What a log query reads, from the end that it begins at.
+    /// The units that a log query reads, in query order.
     async fn units_in_order(&self, caller: &Caller, plan: &Arc<LogPlan>) -> Result<Ordered, QueryError> {
         let mut sources = self.sources(caller, plan.clone(), plan.range()).await?;
         let (forward, steps) = (plan.direction() == Direction::Forward, StreamSources::steps(&sources.streams));
@@ -122,12 +122,12 @@ impl Querier {
     }
 }
 
-/// What a log query reads, in its order.
+/// The units of a log query, in query order.
 struct Ordered {
     units: Vec<Unit>,
-    /// Nothing behind it is wanted, where all up to it can be read.
+    /// Entries past this time are not needed, provided that everything up to it is readable.
     last_time: Option<Timestamp>,
-    /// What is left of the sources.
+    /// The sources, with their runs moved to `units`.
     sources: Sources,
 }
 

@@ -18,11 +18,11 @@ use skald_logql::plan::MetricPlan;
 use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 
-/// Bytes of a state that are looked at in a step: less than a series has.
+/// State bytes processed per step. Less than the size of one series.
 const BYTES_PER_STEP: usize = 32;
 
 impl Querier {
-    /// `counted` has, by leaf, the states that are known already. With the `query` that was planned, other queriers may take part.
+    /// `counted` holds any precomputed state for each leaf. If `query` is given, other queriers may share the work.
     pub(crate) async fn metric(
         &self,
         caller: &Caller,
@@ -78,7 +78,7 @@ impl Querier {
         let begin = move || {
             let _timer = work.time(Step::Directory);
             let (counting, mut sources, stats) = Counting::begin(of_leaf, shelf, sources, &work)?;
-            // What was counted without reading is taken by the first units to be read; before that it must fit.
+            // The first units to be read take over the counts obtained without reading. Check now that they fit the budget.
             work.budget().hold(counting.heap_bytes())?;
             let units = units(&mut sources);
             Ok((counting, sources, units, stats))

@@ -1,4 +1,4 @@
-//! The kinds of questions, each from its request to its answer.
+//! Each kind of query, from request to response.
 
 pub(crate) mod answer;
 pub(crate) mod detected_fields;

@@ -31,16 +31,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// What waiting queries may hold, as a part of what running ones may.
+/// Queued queries may use the memory limit of running queries divided by this.
 const WAITING_SHARE: u64 = 4;
 
-/// What a querier is made of.
+/// A querier's dependencies.
 pub struct Parts {
-    /// Clock, pool and the like.
     pub seams: Seams,
     pub config: Arc<Config>,
     pub limits: Arc<dyn TenantLimits>,
-    /// Who holds what is not flushed.
+    /// The source of unflushed entries.
     pub ingester: Arc<dyn Ingester>,
     pub catalog: Arc<Catalog>,
     pub deletes: Deletes,
@@ -65,7 +64,7 @@ struct Inner {
     clock: Arc<dyn Clock>,
     config: Arc<Config>,
     queue: Queue,
-    /// Bounds the fragments that are counted for other queriers.
+    /// Limits how many fragments are evaluated concurrently for other queriers.
     fragment_places: Semaphore,
     tails: Tails,
     cache: Arc<ResultCache>,
@@ -101,12 +100,12 @@ impl Querier {
         Querier { inner: Arc::new(inner), rewrites: Rewrites::ALL, peers: Arc::new(Vec::new) }
     }
 
-    /// The same querier, whose plans use these rewrites alone. Answers do not depend on it.
+    /// Returns a querier that plans with only these rewrites. Results are the same.
     pub fn with_rewrites(&self, rewrites: Rewrites) -> Self {
         Querier { rewrites, ..self.clone() }
     }
 
-    /// The same querier, which shares large metric queries with others. Answers do not depend on it.
+    /// Returns a querier that shares large metric queries with `peers`. Results are the same.
     pub fn with_peers(&self, peers: Peers) -> Self {
         Querier { peers, ..self.clone() }
     }
@@ -127,7 +126,6 @@ impl Querier {
         self.inner.clock.now()
     }
 
-    /// Time since some moment, for measuring.
     pub(crate) fn monotonic(&self) -> Duration {
         self.inner.clock.monotonic()
     }
@@ -144,7 +142,7 @@ impl Querier {
         self.inner.catalog.misses()
     }
 
-    /// Reads for a caller, within what its request may hold.
+    /// A reader that uses the caller's budget.
     pub(crate) fn reader(&self, caller: &Caller) -> Reader {
         let work = caller.work().clone();
         Reader { catalog: self.inner.catalog.clone(), pool: work.pool().clone(), work }
@@ -154,7 +152,7 @@ impl Querier {
         self.inner.ingester.as_ref()
     }
 
-    /// Bytes of memory that all requests in progress hold, about.
+    /// Approximate memory used by all requests in progress, in bytes.
     pub fn memory_held(&self) -> u64 {
         self.inner.memory.held()
     }
@@ -175,21 +173,21 @@ impl Querier {
         &self.inner.deletes
     }
 
-    /// Who asks for `tenants`, under the limits that are in force now.
+    /// Creates a caller for `tenants` with their current limits.
     pub fn caller(&self, tenants: Vec<TenantId>, tags: QueryTags) -> Caller {
         self.caller_of(tenants, tags, Record::default())
     }
 
-    /// As [`Querier::caller`], for a request of which `record` is to be logged.
+    /// Like [`Querier::caller`], but collects details for the query log in `record`.
     pub(crate) fn caller_of(&self, tenants: Vec<TenantId>, tags: QueryTags, record: Record) -> Caller {
         let tenants: Arc<[TenantId]> = tenants.into();
         let work = Work::new(self.inner.memory.budget(), self.inner.lanes.of(&tenants), record, self.inner.clock.clone());
         Caller::new(tenants, self.inner.limits.as_ref(), tags, work)
     }
 
-    /// Does `work` once it is the caller's turn, and not longer than the caller's queries may take.
+    /// Waits for the caller's turn, then runs `work` under the caller's query timeout.
     ///
-    /// When the work fails, is out of time, or the future is dropped because the client left, the caller's [`Work`] is cancelled.
+    /// The caller's [`Work`] is cancelled if `work` fails or times out, or if the future is dropped because the client disconnected.
     pub(crate) async fn in_turn<T>(&self, caller: &Caller, work: impl Future<Output = Result<T, QueryError>>) -> Result<T, QueryError> {
         checks::enabled(caller.limits())?;
         let unless_finished = caller.work().guard();
@@ -216,7 +214,7 @@ impl Querier {
         Ok(result)
     }
 
-    /// Everything that a query reads; entries that are repeated or deleted are marked.
+    /// Gathers a query's sources, with duplicate and deleted entries masked.
     pub(crate) async fn sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<Sources, QueryError> {
         if checks::is_hidden(wanted.selector(), caller) {
             return Ok(Sources::default());

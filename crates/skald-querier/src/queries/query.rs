@@ -1,4 +1,4 @@
-//! Log and metric queries: checked, planned, evaluated.
+//! Validates, plans and evaluates log and metric queries.
 
 use crate::queries::answer::Answer;
 use crate::queries::querier::Querier;
@@ -17,12 +17,12 @@ impl Querier {
     /// Answers a log or metric query.
     ///
     /// # Errors
-    /// When the query is wrong or a limit is passed, or what it needs does not answer.
+    /// If the query is invalid, exceeds a limit, or a dependency is unavailable.
     pub async fn query(&self, caller: &Caller, request: QueryRequest) -> Result<Answer, QueryError> {
         self.query_and(caller, request, Ok).await
     }
 
-    /// As [`Querier::query`]; `then` makes something of the answer on the CPU pool, within the same turn and deadline.
+    /// Like [`Querier::query`], but also applies `then` to the answer on the CPU pool, within the same turn and deadline.
     pub(crate) async fn query_and<T: Send + 'static>(
         &self,
         caller: &Caller,
@@ -32,7 +32,7 @@ impl Querier {
         let started = self.monotonic();
         let params = self.admit(caller, &mut request)?;
         let record = caller.work().record();
-        // While the query waits its text is enough.
+        // Keep only the text while the query is queued.
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
             let queue_time = self.monotonic() - started;
@@ -51,7 +51,7 @@ impl Querier {
         self.in_turn(caller, evaluate).await
     }
 
-    /// Checks a query against the limits of the caller, and says how to plan it.
+    /// Checks a query against the caller's limits and returns its planning parameters.
     pub(crate) fn admit(&self, caller: &Caller, request: &mut QueryRequest) -> Result<PlanParams, QueryError> {
         let limits = caller.limits();
         let record = caller.work().record();

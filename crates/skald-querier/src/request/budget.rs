@@ -1,8 +1,8 @@
-//! Memory of queries: a budget for each, and one pool that all take from.
+//! Query memory accounting: a budget per query, drawn from one shared pool.
 //!
-//! Everything large that a query holds is taken from its [`Budget`] before it is made and given back when the [`Held`] is dropped. What cannot
-//! be known before, such as the growth of a state while it takes rows in, is settled after each piece of work, so a query passes its
-//! budget by a piece at most before it fails with the reason.
+//! A query reserves every large allocation from its [`Budget`] beforehand, and releases it by dropping the [`Held`]. Sizes that are not
+//! known in advance, such as a state's growth, are charged after each piece of work. A query therefore overshoots its budget by at most one
+//! piece before it fails with an error.
 
 use prometheus_client::metrics::gauge::Gauge;
 use skald_config::ByteSize;
@@ -10,25 +10,24 @@ use skald_model::ErrorKind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Why a query may not hold more.
+/// Why a memory reservation failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BudgetError {
-    /// The query has taken all that one may.
+    /// The per-query limit was reached.
     #[error("the query needs more than its memory budget of {}; select fewer streams, a shorter range or fewer series", ByteSize(*budget))]
     Query {
-        /// Bytes that one query may hold.
+        /// The limit in bytes.
         budget: u64,
     },
-    /// All queries together have.
+    /// The limit for all queries was reached.
     #[error("the running queries hold all of the {} of memory for queries; try again when they are through", ByteSize(*budget))]
     All {
-        /// Bytes that all may hold.
+        /// The limit in bytes.
         budget: u64,
     },
 }
 
 impl BudgetError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Query { .. } => ErrorKind::InvalidInput,
@@ -37,7 +36,7 @@ impl BudgetError {
     }
 }
 
-/// The memory of all queries. A cheap handle.
+/// The memory shared by all queries. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct MemoryPool {
     inner: Arc<Pool>,
@@ -50,7 +49,7 @@ struct Pool {
     shown: Gauge,
 }
 
-/// The memory of one query. A cheap handle.
+/// One query's memory budget. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Budget {
     inner: Arc<Query>,
@@ -62,50 +61,50 @@ struct Query {
     pool: MemoryPool,
 }
 
-/// Bytes that were taken; given back when dropped.
+/// A memory reservation, released on drop.
 pub(crate) struct Held {
     budget: Budget,
     bytes: u64,
 }
 
 impl MemoryPool {
-    /// All queries may hold `held_max` bytes, each `of_query_max`. What they hold shows in `shown`.
+    /// Allows `held_max` bytes in total and `of_query_max` per query. Reports usage in `shown`.
     pub(crate) fn new(held_max: u64, of_query_max: u64, shown: Gauge) -> Self {
         MemoryPool { inner: Arc::new(Pool { held: AtomicU64::new(0), held_max, of_query_max: of_query_max.min(held_max), shown }) }
     }
 
-    /// The budget of another query.
+    /// Creates the budget for a new query.
     pub(crate) fn budget(&self) -> Budget {
         Budget { inner: Arc::new(Query { held: AtomicU64::new(0), peak: AtomicU64::new(0), pool: self.clone() }) }
     }
 
-    /// Bytes that all hold.
+    /// Bytes reserved by all queries.
     pub(crate) fn held(&self) -> u64 {
         self.inner.held.load(Ordering::Relaxed)
     }
 }
 
 impl Budget {
-    /// Takes `bytes`.
+    /// Reserves `bytes`.
     ///
     /// # Errors
-    /// When the query or all together would hold too much; nothing was taken then.
+    /// If the per-query or total limit would be exceeded. Nothing is reserved in that case.
     pub(crate) fn hold(&self, bytes: u64) -> Result<Held, BudgetError> {
         self.take(bytes)?;
         Ok(Held { budget: self.clone(), bytes })
     }
 
-    /// Nothing yet, to be [resized](Held::resize).
+    /// An empty reservation, to be [resized](Held::resize) later.
     pub(crate) fn hold_nothing(&self) -> Held {
         Held { budget: self.clone(), bytes: 0 }
     }
 
-    /// Most bytes that one query may hold.
+    /// The per-query limit in bytes.
     pub(crate) fn limit(&self) -> u64 {
         self.inner.pool.inner.of_query_max
     }
 
-    /// Most bytes that this query held.
+    /// This query's peak usage in bytes.
     pub(crate) fn peak(&self) -> u64 {
         self.inner.peak.load(Ordering::Relaxed)
     }
@@ -130,17 +129,17 @@ impl Budget {
     }
 }
 
-/// Adds where the sum is at most `max`; the sum.
+/// Adds `bytes` unless the sum would exceed `max`. Returns the new sum.
 fn add_up_to(held: &AtomicU64, bytes: u64, max: u64) -> Option<u64> {
     let sum = |held: u64| held.checked_add(bytes).filter(|sum| *sum <= max);
     held.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum).ok().map(|before| before + bytes)
 }
 
 impl Held {
-    /// Holds `bytes` from now on.
+    /// Sets the reservation to `bytes`.
     ///
     /// # Errors
-    /// As [`Budget::hold`]; what was held before stays held.
+    /// Same as [`Budget::hold`]. The reservation is unchanged on error.
     pub(crate) fn resize(&mut self, bytes: u64) -> Result<(), BudgetError> {
         if bytes > self.bytes {
             self.budget.take(bytes - self.bytes)?;
@@ -155,10 +154,10 @@ impl Held {
         self.bytes
     }
 
-    /// Holds `bytes` more.
+    /// Grows the reservation by `bytes`.
     ///
     /// # Errors
-    /// As [`Budget::hold`]; what was held before stays held.
+    /// Same as [`Budget::hold`]. The reservation is unchanged on error.
     pub(crate) fn grow(&mut self, bytes: u64) -> Result<(), BudgetError> {
         self.resize(self.bytes.saturating_add(bytes))
     }

@@ -1,4 +1,4 @@
-//! Who asks.
+//! The caller of a request.
 
 use crate::request::limits;
 use crate::request::params::ParamError;
@@ -8,14 +8,14 @@ use skald_config::{Limits, TenantLimits};
 use skald_model::TenantId;
 use std::sync::Arc;
 
-/// Header with tags of a query, `name=value` and commas between.
+/// Header with a query's tags, as comma-separated `name=value` pairs.
 const QUERY_TAGS: &str = "x-query-tags";
-/// What a request holds beside its parameters while it waits, about.
+/// Approximate memory use of a queued request, excluding its parameters.
 const WAITING_BYTES: u64 = 16 << 10;
 /// Longest tags that are kept, in bytes.
 const TAGS_MAX: usize = 1024;
 
-/// Who asks: for which tenants, under which limits, on behalf of what; and the work for it. One is made for each request.
+/// Per-request context: tenants, limits, query tags and the work handle.
 #[derive(Debug, Clone)]
 pub struct Caller {
     tenants: Arc<[TenantId]>,
@@ -30,7 +30,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Asks for `tenants`, of which there is at least one, sorted, each once.
+    /// `tenants` must be non-empty, sorted and unique.
     pub(crate) fn new(tenants: Arc<[TenantId]>, limits: &dyn TenantLimits, tags: QueryTags, work: Work) -> Self {
         let of_each = tenants.iter().map(|tenant| limits.limits(tenant));
         let limits = of_each.reduce(|one, other| Arc::new(one.strictest(&other))).unwrap_or_default();
@@ -39,7 +39,7 @@ impl Caller {
         Caller { tenants, key: key.into(), limits, tags, takes_cached: true, request_bytes: 0, work }
     }
 
-    /// The caller with the limits that the request itself asks for, where they are tighter.
+    /// Applies the request's own limits where they are stricter.
     pub(crate) fn tightened(mut self, headers: &HeaderMap) -> Result<Self, ParamError> {
         if let Some(limits) = limits::tightened(&self.limits, headers)? {
             self.limits = Arc::new(limits);
@@ -47,7 +47,7 @@ impl Caller {
         Ok(self)
     }
 
-    /// The caller with the timeout of rules, if the tenant has one.
+    /// Applies the tenant's rule evaluation timeout, if set.
     pub(crate) fn with_timeout_of_rules(mut self) -> Self {
         let timeout = self.limits.ruler_remote_evaluation_timeout;
         if !timeout.is_zero() {
@@ -56,63 +56,60 @@ impl Caller {
         self
     }
 
-    /// The work for this request.
     pub(crate) fn work(&self) -> &Work {
         &self.work
     }
 
-    /// The tenants, as what shares a queue and a lane.
+    /// The tenants, as the key for the queue and the CPU lane.
     pub(crate) fn shared_tenants(&self) -> &Arc<[TenantId]> {
         &self.tenants
     }
 
-    /// The caller of a request with parameters of so many bytes.
+    /// Sets the size of the request's parameters.
     pub(crate) fn with_request_bytes(self, request_bytes: usize) -> Self {
         Caller { request_bytes, ..self }
     }
 
-    /// What the request holds while it waits, about: its parameters as they came, as they were read, in the query and in its record.
+    /// Approximate memory use while queued. The parameters exist four times: raw, parsed, in the query and in its record.
     pub(crate) fn waiting_bytes(&self) -> u64 {
         WAITING_BYTES + 4 * self.request_bytes as u64
     }
 
-    /// Wants everything counted anew, and nothing of it kept.
+    /// Bypasses the result cache for both reads and writes.
     pub fn without_cache(self) -> Self {
         Caller { takes_cached: false, ..self }
     }
 
-    /// Whether states of the cache will do.
+    /// Whether the result cache may be used.
     pub fn takes_cached(&self) -> bool {
         self.takes_cached
     }
 
-    /// Whose data is asked for.
     pub fn tenants(&self) -> &[TenantId] {
         &self.tenants
     }
 
-    /// The tenants as one text.
+    /// The tenant ids joined with `|`.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// Limits that hold for all of the tenants.
+    /// The strictest limits across the tenants.
     pub fn limits(&self) -> &Limits {
         &self.limits
     }
 
-    /// What the client says of the query.
     pub fn tags(&self) -> &QueryTags {
         &self.tags
     }
 }
 
-/// What a client says of its query, for the log. Characters that have no place in a log line are `_`.
+/// Client-supplied tags for the query log. Characters that are unsafe in a log line are replaced with `_`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QueryTags(String);
 
 impl QueryTags {
-    /// The tags in a request's headers; none is empty.
+    /// Reads the tags from the request headers. Empty if there are none.
     pub fn of(headers: &HeaderMap) -> Self {
         let text = headers.get(QUERY_TAGS).map(|value| String::from_utf8_lossy(value.as_bytes())).unwrap_or_default();
         QueryTags::new(&text)
@@ -122,18 +119,17 @@ impl QueryTags {
         QueryTags(harmless(text, TAGS_MAX))
     }
 
-    /// All of them, as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether Grafana's Logs Drilldown asks.
+    /// Whether the query comes from Grafana's Logs Drilldown.
     pub fn is_drilldown(&self) -> bool {
         self.0.split(',').any(|tag| tag.trim().eq_ignore_ascii_case("Source=grafana-lokiexplore-app"))
     }
 }
 
-/// At most `chars_max` characters of a text that a client made up; those that have no place in a log line are `_`.
+/// Sanitises client input for the log: keeps at most `chars_max` characters and replaces unsafe ones with `_`.
 pub(crate) fn harmless(text: &str, chars_max: usize) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-=.@, ".contains(c);
     text.chars().take(chars_max).map(|c| if allowed(c) { c } else { '_' }).collect()

@@ -1,4 +1,4 @@
-//! Limits on queries, with the texts that clients know.
+//! Enforces query limits, with the error messages that clients expect.
 
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
@@ -12,10 +12,10 @@ use std::time::Duration;
 
 /// Labels of streams that the server writes for itself.
 const INTERNAL_LABELS: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
-/// Most series that are counted for a client that takes a part of them.
+/// Maximum number of series evaluated for a client that accepts a truncated result.
 const PARTIAL_SERIES_MAX: usize = 200_000;
 
-/// Whether the tenant's queries are on.
+/// Fails if the tenant's queries are disabled.
 pub(crate) fn enabled(limits: &Limits) -> Result<(), QueryError> {
     match limits.max_query_parallelism.min(limits.tsdb_max_query_parallelism) {
         0 => Err(QueryError::Disabled),
@@ -23,7 +23,7 @@ pub(crate) fn enabled(limits: &Limits) -> Result<(), QueryError> {
     }
 }
 
-/// Refuses what the tenant's rules block.
+/// Rejects queries that match the tenant's `blocked_queries`.
 pub(crate) fn blocked(expr: &Expr, text: &str, caller: &Caller) -> Result<(), QueryError> {
     let kind = match expr {
         Expr::Metric(_) => "metric",
@@ -37,19 +37,19 @@ pub(crate) fn blocked(expr: &Expr, text: &str, caller: &Caller) -> Result<(), Qu
     }
 }
 
-/// Whether the streams of a selector are not shown to this caller: those that the server writes for itself are for Logs Drilldown alone.
+/// Whether the selector's streams are hidden from this caller. Internal streams are visible only to Logs Drilldown.
 pub(crate) fn is_hidden(selector: &Selector, caller: &Caller) -> bool {
     let is_internal = selector.matchers().iter().any(|matcher| INTERNAL_LABELS.contains(&matcher.name.as_str()));
     is_internal && !caller.tags().is_drilldown()
 }
 
-/// Most series that are evaluated: Logs Drilldown takes a part of too many instead of an error.
+/// Maximum number of series to evaluate. Logs Drilldown gets a truncated result instead of an error.
 pub(crate) fn series_max(caller: &Caller) -> usize {
     let max = caller.limits().max_query_series;
     if caller.tags().is_drilldown() { max.max(PARTIAL_SERIES_MAX) } else { max }
 }
 
-/// What is known before anything is planned.
+/// The checks that can run before planning.
 pub(crate) fn query(expr: &Expr, request: &QueryRequest, limits: &Limits) -> Result<(), QueryError> {
     match expr {
         Expr::Log(_) if request.step.is_none() => {
@@ -74,7 +74,7 @@ fn entries(limit: u64, limits: &Limits) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Whether a query's span is short enough.
+/// Enforces `max_query_length`.
 pub(crate) fn length(start: Timestamp, end: Timestamp, limits: &Limits) -> Result<(), QueryError> {
     let nanos = end.0.saturating_sub(start.0);
     let max = limits.max_query_length;
@@ -95,7 +95,7 @@ fn ranges(metric: &MetricExpr, limits: &Limits) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Whether the selectors have as many matchers as they must, and not more than they may.
+/// Checks that no selector has too few or too many matchers.
 pub(crate) fn selectors(expr: &Expr, limits: &Limits) -> Result<(), QueryError> {
     match expr {
         Expr::Log(log) => selector(log, limits),
@@ -155,7 +155,7 @@ pub(crate) fn bytes(limits: &Limits, bytes: impl FnOnce() -> u64) -> Result<(), 
     Ok(())
 }
 
-/// The start, moved to where the tenant may look back to at most; refuses a range that lies before that.
+/// Clamps the start to `max_query_lookback`. Rejects a range that lies entirely before it.
 pub(crate) fn lookback(start: Timestamp, end: Timestamp, limits: &Limits, now: Timestamp) -> Result<Timestamp, QueryError> {
     let max = limits.max_query_lookback;
     let start = if max.is_zero() { start } else { start.max(now.minus(max)) };

@@ -1,4 +1,4 @@
-//! Why a query is not answered.
+//! Query errors.
 
 use crate::request::budget::BudgetError;
 use crate::request::params::ParamError;
@@ -10,7 +10,7 @@ use skald_model::ErrorKind;
 use skald_rpc::{SelectError, TailError};
 use skald_store::ReadError;
 
-/// Why a query is not answered; the text goes to the client.
+/// Why a query failed. The message is sent to the client.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     #[error(transparent)]
@@ -21,51 +21,51 @@ pub enum QueryError {
     /// The text is not a selector.
     #[error(transparent)]
     Matchers(#[from] MatchersError),
-    /// It is LogQL and cannot be planned.
+    /// The query parses but cannot be planned.
     #[error(transparent)]
     Plan(#[from] PlanError),
-    /// It failed on the data.
+    /// Evaluation failed.
     #[error(transparent)]
     Eval(#[from] EvalError),
-    /// A limit of the tenant.
+    /// A tenant limit was exceeded.
     #[error("{0}")]
     Limit(String),
-    /// The request asks for what this endpoint does not do.
+    /// The endpoint does not support this request.
     #[error("{0}")]
     Unsupported(&'static str),
-    /// This is switched off for the tenant.
+    /// The feature is disabled for the tenant.
     #[error("not found")]
     NotFound,
-    /// The body of the request is larger than it may be.
+    /// The request body exceeds the size limit.
     #[error("the request body is larger than {limit} bytes")]
     BodyTooLarge { limit: usize },
-    /// An ingester did not answer, so the answer would not be complete.
+    /// An ingester did not respond, so the result would be incomplete.
     #[error("ask the ingester")]
     Select(#[source] SelectError),
-    /// An ingester's entries cannot be followed, so the tail would not be complete.
+    /// An ingester cannot be tailed, so the tail would be incomplete.
     #[error("follow the ingester")]
     Follow(#[source] TailError),
-    /// No ingester is left whose entries could be followed.
+    /// No ingester is left to tail.
     #[error("all ingesters closed the connection")]
     IngestersGone,
-    /// A tail lasted as long as one may.
+    /// A tail reached its maximum duration.
     #[error("reached tail max duration limit")]
     TailDuration,
-    /// The store did not give what the answer needs.
+    /// A read from the store failed.
     #[error("read stored data")]
     Read(#[source] ReadError),
-    /// What is deleted is not known, so deleted lines might be shown.
+    /// The delete requests are unavailable, so deleted lines might be shown.
     #[error("find out what was deleted")]
     Deletes(#[from] DeletesError),
     #[error("too many outstanding requests")]
     QueueFull,
-    /// Queries of the tenant are switched off.
+    /// Queries are disabled for the tenant.
     #[error("querying is disabled, please contact your Loki operator")]
     Disabled,
-    /// It would hold more memory than it may.
+    /// A memory limit was exceeded.
     #[error(transparent)]
     Budget(#[from] BudgetError),
-    /// Nobody waits for the answer any more.
+    /// The result is no longer needed.
     #[error("the request was cancelled by the client")]
     Cancelled,
     #[error(
@@ -79,7 +79,6 @@ pub enum QueryError {
 }
 
 impl QueryError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Param(_) | Self::Parse(_) | Self::Matchers(_) | Self::Limit(_) | Self::Unsupported(_) => ErrorKind::InvalidInput,

@@ -1,7 +1,7 @@
-//! The CPU pool, shared between tenants: jobs of each wait in a lane of their own, and the lanes take turns.
+//! Shares the CPU pool fairly: each tenant's jobs wait in their own lane, and lanes are served round-robin.
 //!
-//! No more jobs are handed to the pool than it has threads. So a job waits for those that run and for one of each other tenant, however many
-//! another has queued; and other work of the process, such as flushing, finds the pool's own queue short.
+//! The pool never gets more jobs than it has threads. A job therefore waits only for the running jobs and for one job per other tenant,
+//! however many they have queued. The pool's own queue stays short for other work, such as flushing.
 
 use crate::request::queue::Tenants;
 use parking_lot::Mutex;
@@ -9,7 +9,6 @@ use skald_model::seam::{CpuPool, Job};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Lanes onto a pool.
 pub(crate) struct Lanes {
     pool: Arc<dyn CpuPool>,
     state: Mutex<State>,
@@ -22,14 +21,13 @@ struct State {
     lanes: VecDeque<(Tenants, VecDeque<Job>)>,
 }
 
-/// The lane of one tenant. Those who submit bound how many of their jobs are queued.
+/// One tenant's lane. Callers must limit how many jobs they queue.
 pub(crate) struct Lane {
     lanes: Arc<Lanes>,
     tenants: Tenants,
 }
 
 impl Lanes {
-    /// No jobs yet.
     pub(crate) fn new(pool: Arc<dyn CpuPool>) -> Arc<Self> {
         Arc::new(Lanes { pool, state: Mutex::default() })
     }
@@ -39,7 +37,7 @@ impl Lanes {
         Arc::new(Lane { lanes: self.clone(), tenants: tenants.clone() })
     }
 
-    /// Hands the next job over, where the pool has a thread for it.
+    /// Submits the next job if the pool has a free thread.
     fn next(self: &Arc<Self>) {
         let job = {
             let mut state = self.state.lock();
@@ -79,7 +77,7 @@ impl CpuPool for Lane {
     }
 }
 
-/// The place of a job that was handed over; free again when the job has ended, also by a panic, or was dropped.
+/// A submitted job's slot. Freed when the job finishes, panics or is dropped.
 struct Place(Arc<Lanes>);
 
 impl Drop for Place {

@@ -24,7 +24,7 @@ struct RequestLimits {
     max_query_bytes_read: Option<String>,
 }
 
-/// The limits of a request whose tenants have `limits`.
+/// Applies the header's limits to the tenants' `limits`. `None` if there is no header.
 pub(crate) fn tightened(limits: &Limits, headers: &HeaderMap) -> Result<Option<Limits>, ParamError> {
     let Some(header) = headers.get(QUERY_LIMITS) else { return Ok(None) };
     let refuse = |why: &str| ParamError(format!("failed to parse X-Loki-Query-Limits: {why}"));

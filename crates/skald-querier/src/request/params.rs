@@ -4,16 +4,16 @@ use jiff::Timestamp as Instant;
 use skald_model::Timestamp;
 use std::time::Duration;
 
-/// Most points of a series that a query may ask for.
+/// Maximum number of points per series.
 const POINTS_MAX: i128 = 11_000;
-/// How far back a query looks that does not say.
+/// Default for `since`.
 const SINCE_DEFAULT: Duration = Duration::from_secs(3600);
 const LIMIT_DEFAULT: u64 = 100;
 const LIMIT_MAX: i64 = u32::MAX as i64;
-/// Longest that a tail waits for late entries.
+/// Maximum `delay_for` of a tail.
 const DELAY_SECS_MAX: i64 = 5;
 
-/// Why a parameter is not taken; the text goes to the client.
+/// An invalid parameter. The message is sent to the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ParamError(pub String);
@@ -22,12 +22,12 @@ fn refuse<T>(text: impl Into<String>) -> Result<T, ParamError> {
     Err(ParamError(text.into()))
 }
 
-/// Names and values of a request, form body first, then URL; a name may come several times.
+/// A request's parameters, form body first and then URL. Names may repeat.
 #[derive(Debug, Clone, Default)]
 pub struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// Joins what the URL and a form body say. Where both have a name that comes once, the body's value counts.
+    /// Combines URL and form parameters. For a single-valued parameter in both, the body wins.
     pub fn parse(query: &str, form: &[u8]) -> Self {
         let pairs = form_urlencoded::parse(form).chain(form_urlencoded::parse(query.as_bytes()));
         Params(pairs.map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
@@ -61,7 +61,7 @@ impl Params {
         Ok((start.unwrap_or_else(|| end_or_now.min(now).minus(since)), end_or_now))
     }
 
-    /// `time`, else `now`.
+    /// `time`, defaulting to `now`.
     pub fn time(&self, now: Timestamp) -> Result<Timestamp, ParamError> {
         Ok(timestamp(self.get("time"))?.unwrap_or(now))
     }
@@ -75,12 +75,12 @@ impl Params {
         }
     }
 
-    /// `limit`, else 100.
+    /// `limit`, defaulting to 100.
     pub fn limit(&self) -> Result<u64, ParamError> {
         self.positive(&["limit"], LIMIT_DEFAULT)
     }
 
-    /// The first of `names` that is there, a positive number; else `default`.
+    /// Parses the first of `names` that is set as a positive number. Returns `default` if none is set.
     pub fn positive(&self, names: &[&str], default: u64) -> Result<u64, ParamError> {
         let Some(text) = names.iter().map(|name| self.get(name)).find(|text| !text.is_empty()) else { return Ok(default) };
         let Ok(limit) = text.parse::<i64>() else {
@@ -143,7 +143,7 @@ impl Params {
         Ok(Duration::from_nanos(step as u64))
     }
 
-    /// `interval`, else none.
+    /// `interval`, defaulting to zero.
     pub fn interval(&self) -> Result<Duration, ParamError> {
         match self.get("interval") {
             "" => Ok(Duration::ZERO),

@@ -1,7 +1,7 @@
-//! Measures what a query does, operator by operator, for those who ask to see it.
+//! Per-operator query profiling for explain.
 //!
-//! A request that is explained carries a [`Profiler`] in its work. Others carry none: where something is measured they look once
-//! whether there is one. Times of jobs that run side by side are added up, so they may come to more than the query took.
+//! Only an explained request has a [`Profiler`] in its work; others pay one check at each measuring point. The times of parallel jobs are
+//! summed, so they can exceed the query's wall time.
 
 use crate::request::stats::QueryStats;
 use parking_lot::Mutex;
@@ -12,17 +12,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Measures what is done for one query.
+/// Collects one query's measurements.
 pub(crate) struct Profiler {
     clock: Arc<dyn Clock>,
     query: Mutex<Option<Planned>>,
-    /// By leaf; the last is being read.
+    /// One per leaf; the last is the current one.
     leaves: Mutex<Vec<LeafProfile>>,
     /// Time spent on the whole answer.
     whole: Mutex<Times>,
 }
 
-/// All that was measured of one query.
+/// One query's measurements.
 pub(crate) struct Measured {
     pub(crate) query: Option<Planned>,
     /// By leaf.
@@ -31,7 +31,7 @@ pub(crate) struct Measured {
     pub(crate) whole: Times,
 }
 
-/// A query, and what it was planned to.
+/// A query's text and plan.
 pub(crate) struct Planned {
     pub(crate) text: String,
     pub(crate) root: Operator,
@@ -39,18 +39,17 @@ pub(crate) struct Planned {
 
 pub(crate) type Times = BTreeMap<&'static str, Duration>;
 
-/// What was done for one leaf.
 #[derive(Debug, Default)]
 pub(crate) struct LeafProfile {
     pub(crate) times: Times,
     pub(crate) index: IndexProfile,
     pub(crate) stats: QueryStats,
-    /// Of that, what was counted by the numbers in directories or taken from the cache.
+    /// The part of `stats` that came from directories or the cache.
     pub(crate) unread: QueryStats,
     pub(crate) stages: Vec<StageProfile>,
 }
 
-/// What the index left to be read.
+/// What remains to be read after the index lookup.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct IndexProfile {
     pub(crate) objects: u64,
@@ -80,7 +79,7 @@ impl IndexProfile {
     }
 }
 
-/// A step of work that has its own time.
+/// A separately timed phase of a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     Index,
@@ -133,13 +132,13 @@ impl Profiler {
         Profiler { clock, query: Mutex::default(), leaves: Mutex::default(), whole: Mutex::default() }
     }
 
-    /// For the stages of a plan.
+    /// A clock for timing pipeline stages.
     pub(crate) fn stage_clock(&self) -> ProfileClock {
         let clock = self.clock.clone();
         ProfileClock::new(move || u64::try_from(clock.monotonic().as_nanos()).unwrap_or(u64::MAX))
     }
 
-    /// The query, as it was planned.
+    /// Records the query and its plan.
     pub(crate) fn planned(&self, text: String, root: Operator) {
         *self.query.lock() = Some(Planned { text, root });
     }
@@ -148,7 +147,7 @@ impl Profiler {
         Timer { profiler: self.clone(), step, since: self.clock.monotonic() }
     }
 
-    /// What follows is done for the next leaf.
+    /// Attributes subsequent measurements to a new leaf.
     pub(crate) fn begin_leaf(&self) {
         self.leaves.lock().push(LeafProfile::default());
     }
@@ -159,12 +158,12 @@ impl Profiler {
         }
     }
 
-    /// What was looked up for the leaf, or is left to be read.
+    /// Adds index lookup results to the current leaf.
     pub(crate) fn found(&self, found: &IndexProfile) {
         self.leaf(|leaf| leaf.index.add(found));
     }
 
-    /// What the leaf came to: all of its work, the part of it that read nothing, and what each stage did.
+    /// Records the leaf's total stats, the part that needed no reads, and the per-stage profile.
     pub(crate) fn end_leaf(&self, stats: &QueryStats, unread: &QueryStats, stages: Option<&Profile>) {
         self.leaf(|leaf| {
             (leaf.stats, leaf.unread) = (stats.clone(), unread.clone());
@@ -172,7 +171,7 @@ impl Profiler {
         });
     }
 
-    /// All that was measured; nothing of it stays.
+    /// Takes all measurements, leaving the profiler empty.
     pub(crate) fn take(&self) -> Measured {
         let (query, leaves) = (self.query.lock().take(), std::mem::take(&mut *self.leaves.lock()));
         Measured { query, leaves, whole: std::mem::take(&mut *self.whole.lock()) }

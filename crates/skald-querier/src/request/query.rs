@@ -1,7 +1,7 @@
 use skald_model::Timestamp;
 use std::time::Duration;
 
-/// A query as it came, its parameters read.
+/// A query request with parsed parameters.
 #[derive(Debug, Clone)]
 pub struct QueryRequest {
     /// LogQL.
@@ -10,9 +10,9 @@ pub struct QueryRequest {
     pub start: Timestamp,
     /// Last instant.
     pub end: Timestamp,
-    /// Between evaluations; `None` asks for one evaluation at `end`.
+    /// Interval between evaluations; `None` for an instant query at `end`.
     pub step: Option<Duration>,
-    /// Least time between lines; zero for all lines.
+    /// Minimum time between returned lines; zero for all lines.
     pub interval: Duration,
     pub limit: u64,
     /// Oldest lines first.

@@ -1,8 +1,8 @@
-//! Who runs next: a bounded queue for each tenant, and turns that go round the tenants.
+//! Query scheduling: a bounded queue per tenant, served round-robin.
 //!
-//! At most `running_max` queries run. While tenants wait, each in turn gets the next place, so a tenant with one query waits for one place
-//! and not behind another's hundred. Where there are several tenants one place is kept for those that run nothing: long queries of one
-//! cannot take all. Who gives up waiting leaves the queue at once.
+//! At most `running_max` queries run at once. Waiting tenants get free slots in turn, so one tenant's single query does not wait behind
+//! another's hundred. With several tenants, one slot is reserved for those with nothing running, so one tenant's long queries cannot take
+//! every slot. A cancelled query leaves the queue immediately.
 
 use crate::metrics::{Lengths, OfTenants};
 use futures::channel::oneshot;
@@ -14,20 +14,19 @@ use std::sync::Arc;
 /// The tenants that a query reads for; they queue together.
 pub(crate) type Tenants = Arc<[TenantId]>;
 
-/// How many queries run and wait.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QueueBounds {
-    /// Most that run at a time, at least one.
+    /// Maximum number of concurrent queries; at least one.
     pub(crate) running_max: usize,
-    /// Most of a tenant that wait.
+    /// Maximum number of queued queries per tenant.
     pub(crate) waiting_max: usize,
-    /// Most bytes that all hold while they wait.
+    /// Maximum memory used by all queued queries.
     pub(crate) waiting_bytes_max: u64,
-    /// Places kept for tenants that run nothing, fewer than `running_max`.
+    /// Slots reserved for tenants with nothing running. Less than `running_max`.
     pub(crate) kept_free: usize,
 }
 
-/// Gives turns. A cheap handle.
+/// Hands out turns. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Queue {
     inner: Arc<Inner>,
@@ -59,25 +58,25 @@ struct Waiting {
     wake: oneshot::Sender<Turn>,
 }
 
-/// The tenant has as many waiting queries as it may have, or all that wait hold as much memory as they may.
+/// The tenant's queue is full, or queued queries have reached their memory limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueueFull;
 
-/// A place among the running queries; given back when dropped.
+/// A running query's slot, released on drop.
 pub(crate) struct Turn {
     queue: Queue,
     tenants: Tenants,
 }
 
 impl Queue {
-    /// An empty queue. What waits shows in `lengths`.
+    /// Reports queue lengths in `lengths`.
     pub(crate) fn new(bounds: QueueBounds, lengths: Lengths) -> Self {
         let running_max = bounds.running_max.max(1);
         let bounds = QueueBounds { running_max, kept_free: bounds.kept_free.min(running_max - 1), ..bounds };
         Queue { inner: Arc::new(Inner { bounds, state: Mutex::default(), lengths }) }
     }
 
-    /// Waits for a turn, with a request that holds `bytes`. Dropping the future leaves the queue.
+    /// Waits for a turn. `bytes` is the request's memory use while queued. Dropping the future leaves the queue.
     ///
     /// # Errors
     /// [`QueueFull`], at once.
@@ -120,7 +119,7 @@ impl Queue {
         Ok((id, woken))
     }
 
-    /// Gives free places to those whose turn it is.
+    /// Assigns free slots to the next waiting queries.
     fn give(&self) {
         loop {
             let (wake, turn) = {
@@ -136,7 +135,7 @@ impl Queue {
                 let Some(next) = next else { continue };
                 (next.wake, self.start(&mut state, &tenants))
             };
-            // Who has just given up waiting lets the turn drop, which comes back here.
+            // If the waiter was just cancelled, the turn is dropped, which calls this function again.
             drop(wake.send(turn));
         }
     }
@@ -157,7 +156,7 @@ impl Queue {
         let names: Vec<&str> = lane.tenants.iter().map(TenantId::as_str).collect();
         let label = OfTenants { tenant: names.join("|") };
         match lane.waiting.len() {
-            // Only tenants that wait have a line.
+            // Export a series only for tenants with queued queries.
             0 => drop(self.inner.lengths.remove(&label)),
             waiting => drop(self.inner.lengths.get_or_create(&label).set(waiting as i64)),
         }
@@ -188,7 +187,7 @@ impl Drop for Turn {
     }
 }
 
-/// A query that waits; it leaves the queue when it is dropped.
+/// A queued query. Leaves the queue on drop.
 struct Waits<'a> {
     queue: &'a Queue,
     tenants: &'a Tenants,
@@ -351,7 +350,7 @@ mod tests {
                     prop_assert!(open <= kept_free && (open == 0 || runs), "a place is free and tenant {} waits", tenant);
                 }
             }
-            // From here nobody asks: as queries finish everyone who waits gets a turn, and no tenant twice before another once.
+            // No new queries from here. Every waiter gets a turn as queries finish, and no tenant gets two before another gets one.
             while !waiting.is_empty() {
                 prop_assert!(!running.is_empty());
                 drop(running.remove(0));

@@ -6,7 +6,7 @@ use skald_rpc::Replies;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What becomes known of a request while it is worked on. A cheap handle.
+/// Details collected about a request while it runs. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct Record {
     known: Arc<Mutex<Known>>,
@@ -24,12 +24,12 @@ pub(crate) struct Known {
     pub(crate) stats: QueryStats,
     pub(crate) warnings: usize,
     pub(crate) budget: Option<Budget>,
-    /// How the ingesters answered, where there are several.
+    /// How each ingester responded, if there are several.
     pub(crate) replies: Replies,
     pub(crate) store: StoreTime,
 }
 
-/// Time in which the store was waited for.
+/// Time spent waiting for the store.
 #[derive(Default)]
 pub(crate) struct StoreTime {
     reads: usize,
@@ -38,7 +38,6 @@ pub(crate) struct StoreTime {
 }
 
 impl StoreTime {
-    /// One more read begins.
     pub(crate) fn begin(&mut self, now: Duration) {
         if self.reads == 0 {
             self.since = now;
@@ -46,7 +45,6 @@ impl StoreTime {
         self.reads += 1;
     }
 
-    /// A read has ended.
     pub(crate) fn end(&mut self, now: Duration) {
         self.reads -= 1;
         if self.reads == 0 {
@@ -56,12 +54,11 @@ impl StoreTime {
 }
 
 impl Record {
-    /// What is known so far.
     pub(crate) fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock()
     }
 
-    /// Who asks, and what the work for it may hold.
+    /// Records the tenant, tags and memory budget.
     pub(crate) fn of_caller(&self, tenant: &str, tags: &str, budget: &Budget) {
         let mut known = self.known.lock();
         known.tenant = tenant.to_owned();
@@ -69,18 +66,18 @@ impl Record {
         known.budget = Some(budget.clone());
     }
 
-    /// What is asked: `log`, `metric`, `patterns` or `tail`.
+    /// Records the query. `kind` is `log`, `metric`, `patterns` or `tail`.
     pub(crate) fn asked(&self, kind: &'static str, query: &str, span: (Timestamp, Timestamp), step: Option<Duration>) {
         self.asked_about(query, span, step);
         self.known.lock().kind = Some(kind);
     }
 
-    /// The query as it came.
+    /// Records the original query text.
     pub(crate) fn query(&self, text: &str) {
         text.clone_into(&mut self.known.lock().query);
     }
 
-    /// What metadata and the like is asked about.
+    /// Records a query without a kind, such as a metadata request.
     pub(crate) fn asked_about(&self, query: &str, span: (Timestamp, Timestamp), step: Option<Duration>) {
         self.query(query);
         let mut known = self.known.lock();
@@ -88,24 +85,24 @@ impl Record {
         known.step = step;
     }
 
-    /// Where to say how single ingesters answer.
+    /// The handle for recording each ingester's response.
     pub(crate) fn replies(&self) -> Replies {
         self.known.lock().replies.clone()
     }
 
-    /// How long it waited for its turn.
+    /// Adds time spent in the queue.
     pub(crate) fn queued(&self, queued: Duration) {
         self.known.lock().queued += queued;
     }
 
-    /// What it cost, and how many warnings the answer has.
+    /// Records the response's stats and warning count.
     pub(crate) fn answered(&self, stats: &QueryStats, warnings: usize) {
         let mut known = self.known.lock();
         known.stats = stats.clone();
         known.warnings = warnings;
     }
 
-    /// That a tail sent a message of so many entries, which says that others are missing.
+    /// Records a sent tail message: its entry count, and whether it reported missing entries.
     pub(crate) fn sent(&self, entries: usize, says_missing: bool) {
         let mut known = self.known.lock();
         known.stats.entries_returned += entries as u64;

@@ -1,9 +1,9 @@
-//! What a query cost, in the shape that Loki's clients read.
+//! Query statistics, in the format that Loki's clients expect.
 
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Work done for one query. Parts of a query count by themselves and are added up.
+/// Work done for one query. Each part of the query keeps its own stats, which are then summed.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct QueryStats {
     /// Bytes of lines looked at or counted, in memory.
@@ -20,13 +20,12 @@ pub struct QueryStats {
     pub post_filter_lines: u64,
     /// Entries left out because another source has them too.
     pub duplicates: u64,
-    /// Blocks that hold asked-for streams and times.
+    /// Blocks that contain selected streams in the time range.
     pub blocks_matched: u64,
-    /// Of those, the ones whose columns were read.
+    /// Matched blocks whose columns were read.
     pub blocks_read: u64,
-    /// Of those, the ones that a filter ruled out.
+    /// Matched blocks that a filter ruled out.
     pub blocks_skipped: u64,
-    /// What was asked of the indexes of tables.
     pub index: IndexUse,
     /// Objects whose footers were looked at.
     pub footers: u64,
@@ -34,7 +33,6 @@ pub struct QueryStats {
     pub unreadable: u64,
     /// Series left out because there were too many.
     pub series_cut: u64,
-    /// States of objects, taken from the cache and put into it.
     pub cache: CacheStats,
     /// Entries or samples in the answer.
     pub entries_returned: u64,
@@ -43,23 +41,22 @@ pub struct QueryStats {
     pub queue_time: Duration,
 }
 
-/// What a query asked of the indexes of tables.
+/// A query's use of table indexes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct IndexUse {
-    /// Tables whose index was asked.
+    /// Tables whose index was queried.
     pub tables: u64,
-    /// Streams that they selected.
+    /// Streams selected by the indexes.
     pub streams: u64,
-    /// Objects that they know, and that were not opened.
+    /// Indexed objects that were not opened.
     pub objects_skipped: u64,
     /// Reads of labels and references.
     pub requests: u64,
-    /// Bytes of these.
+    /// Bytes fetched by those reads.
     pub bytes: u64,
 }
 
 impl IndexUse {
-    /// Adds what another part asked.
     pub fn add(&mut self, other: &IndexUse) {
         self.tables += other.tables;
         self.streams += other.streams;
@@ -69,25 +66,24 @@ impl IndexUse {
     }
 }
 
-/// What a query had of the result cache.
+/// A query's use of the result cache.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CacheStats {
-    /// How often it was asked, for any number of objects.
+    /// Lookups, each for any number of objects.
     pub requests: u64,
-    /// Objects asked for.
+    /// Objects looked up.
     pub requested: u64,
-    /// Of those, the ones that it had.
+    /// Objects found in the cache.
     pub found: u64,
     /// Bytes of the states found.
     pub received_bytes: u64,
-    /// States put into it.
+    /// States added to the cache.
     pub stored: u64,
-    /// Bytes of these.
+    /// Bytes of the states added.
     pub stored_bytes: u64,
 }
 
 impl CacheStats {
-    /// Adds what another part had of it.
     pub fn add(&mut self, other: &CacheStats) {
         self.requests += other.requests;
         self.requested += other.requested;
@@ -99,7 +95,6 @@ impl CacheStats {
 }
 
 impl QueryStats {
-    /// Adds the work of another part.
     pub fn add(&mut self, other: &QueryStats) {
         self.memory_bytes += other.memory_bytes;
         self.memory_lines += other.memory_lines;
@@ -123,7 +118,7 @@ impl QueryStats {
         self.unreadable == 0 && self.series_cut == 0
     }
 
-    /// The `stats` object, every member present. Blocks stand where Loki counts chunks.
+    /// The `stats` object, with every key present. Loki's chunk counters report blocks.
     pub fn to_json(&self) -> Value {
         let secs = self.exec_time.as_secs_f64();
         let (bytes, lines) = (self.memory_bytes + self.object_bytes, self.memory_lines + self.object_lines);

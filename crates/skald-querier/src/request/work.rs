@@ -1,4 +1,4 @@
-//! The work for one request: whether anyone still waits for it, what it may hold, where it computes, what it did.
+//! A request's execution context: cancellation, memory budget, CPU pool and log record.
 
 use crate::request::budget::{Budget, Held};
 use crate::request::error::QueryError;
@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Bytes by which what an evaluation holds may differ from what its budget knows.
+/// How far an evaluation's memory use may drift from its reservation, in bytes.
 const ACCOUNT_STEP: u64 = 64 << 10;
 
-/// The work for one request. A cheap handle; jobs on the CPU pool hold it too.
+/// A request's execution context. Cheap to clone, and shared with its jobs on the CPU pool.
 #[derive(Clone)]
 pub(crate) struct Work {
     inner: Arc<Inner>,
@@ -27,16 +27,15 @@ struct Inner {
     pool: Arc<dyn CpuPool>,
     record: Record,
     clock: Arc<dyn Clock>,
-    /// When nobody waits any longer, by the monotonic time of the clock.
+    /// On the monotonic clock.
     deadline: OnceLock<Duration>,
-    /// Measures, where what is done is to be seen.
+    /// Set only for explained queries.
     profiler: OnceLock<Arc<Profiler>>,
     /// Memory of results that live as long as the request.
     kept: Mutex<Vec<Held>>,
 }
 
 impl Work {
-    /// Work that may hold what `budget` has, and computes on `pool`.
     pub(crate) fn new(budget: Budget, pool: Arc<dyn CpuPool>, record: Record, clock: Arc<dyn Clock>) -> Self {
         Work {
             inner: Arc::new(Inner {
@@ -52,12 +51,12 @@ impl Work {
         }
     }
 
-    /// Says that nobody waits for the result any more: jobs end within a few thousand rows, and no further one starts.
+    /// Cancels the work. Running jobs stop within a few thousand rows, and no new ones start.
     pub(crate) fn cancel(&self) {
         self.inner.cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Whether somebody still waits for the result.
+    /// Checks for cancellation.
     ///
     /// # Errors
     /// [`QueryError::Cancelled`]
@@ -65,66 +64,63 @@ impl Work {
         if self.inner.cancelled.load(Ordering::Relaxed) { Err(QueryError::Cancelled) } else { Ok(()) }
     }
 
-    /// What the request may hold.
     pub(crate) fn budget(&self) -> &Budget {
         &self.inner.budget
     }
 
-    /// Where it computes.
     pub(crate) fn pool(&self) -> &Arc<dyn CpuPool> {
         &self.inner.pool
     }
 
-    /// What is said of it in the log.
+    /// The request's details for the query log.
     pub(crate) fn record(&self) -> &Record {
         &self.inner.record
     }
 
-    /// From now on nobody waits for longer than `timeout`. Only tells others: who waits ends the work.
+    /// Sets the deadline to `timeout` from now. This only informs others; the caller must enforce it.
     pub(crate) fn ends_within(&self, timeout: Duration) {
         let _ = self.inner.deadline.set(self.inner.clock.monotonic().saturating_add(timeout));
     }
 
-    /// How long somebody waits; nothing where that has no bound.
+    /// Time until the deadline, if there is one.
     pub(crate) fn time_left(&self) -> Option<Duration> {
         self.inner.deadline.get().map(|deadline| deadline.saturating_sub(self.inner.clock.monotonic()))
     }
 
-    /// Measures from now on what is done.
+    /// Turns profiling on.
     pub(crate) fn profile(&self) -> Arc<Profiler> {
         self.inner.profiler.get_or_init(|| Arc::new(Profiler::new(self.inner.clock.clone()))).clone()
     }
 
-    /// Counts the time until this is dropped as spent on the store. What several do at a time counts once.
+    /// Counts time as waiting for the store until the guard is dropped. Overlapping reads count once.
     pub(crate) fn reads_store(&self) -> StoreRead {
         self.record().known().store.begin(self.inner.clock.monotonic());
         StoreRead(self.clone())
     }
 
-    /// What measures, if anything does.
     pub(crate) fn profiler(&self) -> Option<&Arc<Profiler>> {
         self.inner.profiler.get()
     }
 
-    /// Measures a step until it is dropped, if anything measures.
+    /// If profiling is on, times `step` until the timer is dropped.
     pub(crate) fn time(&self, step: Step) -> Option<Timer> {
         self.profiler().map(|profiler| profiler.time(step))
     }
 
-    /// Keeps memory counted until the request has ended.
+    /// Keeps a reservation until the request ends.
     pub(crate) fn keep(&self, held: Held) {
         self.inner.kept.lock().push(held);
     }
 
-    /// What was kept is gone although the request goes on.
+    /// Releases the kept reservations early.
     pub(crate) fn give_back(&self) {
         self.inner.kept.lock().clear();
     }
 
-    /// Computes on the CPU pool.
+    /// Runs `job` on the CPU pool.
     ///
     /// # Errors
-    /// What the job gives; [`QueryError::Cancelled`] when nobody waits, [`QueryError::Stopped`] when the job panicked.
+    /// The job's error, [`QueryError::Cancelled`] if the work was cancelled, or [`QueryError::Stopped`] if the job panicked.
     pub(crate) async fn on_pool<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
@@ -132,7 +128,7 @@ impl Work {
         self.steps(usize::MAX, job).await
     }
 
-    /// As [`Work::on_pool`], but what takes few [steps](run_steps) is computed at once.
+    /// Like [`Work::on_pool`], but runs the job inline if it takes few [steps](run_steps).
     pub(crate) async fn steps<T: Send + 'static>(
         &self,
         steps: usize,
@@ -149,7 +145,7 @@ impl Work {
         Guard { work: Some(self.clone()) }
     }
 
-    /// Bounds an evaluation by this work.
+    /// Subjects an evaluation to this work's budget and cancellation.
     pub(crate) fn metered(&self) -> Metered {
         Metered { work: self.clone(), held: Mutex::new(self.inner.budget.hold_nothing()), why: Mutex::default() }
     }
@@ -167,7 +163,7 @@ pub(crate) struct Guard {
 }
 
 impl Guard {
-    /// The result is there.
+    /// Disarms the guard.
     pub(crate) fn finished(mut self) {
         self.work = None;
     }
@@ -234,7 +230,7 @@ pub(crate) mod tests {
     use skald_model::Timestamp;
     use skald_testkit::{InlinePool, SimClock};
 
-    /// Work that may hold so many bytes, and computes where it is told to.
+    /// Work with a budget of `bytes` that runs jobs inline.
     pub(crate) fn work(bytes: u64) -> Work {
         let budget = MemoryPool::new(bytes, bytes, Gauge::default()).budget();
         Work::new(budget, Arc::new(InlinePool), Record::default(), SimClock::new(Timestamp(0)))

@@ -15,14 +15,14 @@ use skald_rpc::{Sample, TaggedQuery, Unanswered, http_status};
 use skald_runtime::chain;
 use std::time::Duration;
 
-/// Most queries whose plans and states are held at a time.
+/// Maximum number of queries whose plans and states are in memory at once.
 const BATCH_MAX: usize = 256;
 /// Queries of a batch that run at a time, so that a slow one does not hold up the rest.
 const AT_ONCE: usize = 4;
 /// Tags of work that is done for several rules.
 const TAGS: &str = "source=ruler";
 
-/// A query, and by leaf what shared scans have counted.
+/// A query's plan and, for each leaf, any state computed by a shared scan.
 struct Planned {
     plan: MetricPlan,
     counted: Vec<Option<LeafState>>,
@@ -117,7 +117,7 @@ impl Querier {
         Ok(samples.into_iter().map(|(labels, value)| Sample { labels: labels.into_iter().collect(), value }).collect())
     }
 
-    /// Does `work`, and writes its line of the query log.
+    /// Runs `work` and writes its query log line.
     async fn logged<T>(&self, caller: &Caller, work: impl Future<Output = Result<T, QueryError>>) -> Result<T, Unanswered> {
         let mut ending = Ending::of_rule(self, caller.work().record().clone());
         let result = work.await.map_err(unanswered);

@@ -19,7 +19,7 @@ const WINDOW_MAX: Duration = Duration::from_secs(3600);
 impl Querier {
     /// Counts the leaves that can share a scan. The returned callers account for the memory of their states.
     ///
-    /// What a scan cannot count completely is left to each query, so that one rule's failure is not another's.
+    /// If a scan cannot complete a leaf, its query evaluates it separately, so that one rule's failure does not affect the others.
     pub(super) async fn share_scans(&self, tenant: &TenantId, planned: &mut [Option<Planned>]) -> Vec<Caller> {
         let mut scans: BTreeMap<_, (Vec<_>, Vec<_>)> = BTreeMap::new();
         for Planned { plan, counted } in planned.iter_mut().flatten() {
@@ -60,7 +60,7 @@ impl Querier {
     }
 }
 
-/// Wants all streams of a selector.
+/// A plan that selects all streams of `selector`.
 pub(super) async fn streams_of(caller: &Caller, selector: &str) -> Result<Arc<LogPlan>, QueryError> {
     let selector = selector.to_owned();
     let compile = move || match plan(&skald_logql::parse(&selector)?, &Params::over(Timestamp(0), Timestamp(0)))? {

@@ -1,8 +1,8 @@
-//! States of objects that other queries can use again.
+//! The result cache: per-object partial states that later queries can reuse.
 //!
-//! A data object never changes, so neither does what a leaf counts over it: the next query of the same [fragment](RangeLeaf::fragment) takes it
-//! from here. Memory is always counted anew, and so is an object of which this query may not count every row: what repeats an entry depends
-//! on all other sources, and a block that cannot be read now may be readable later.
+//! Data objects are immutable, so a leaf's state over one is too, and the next query with the same [fragment](RangeLeaf::fragment) can
+//! reuse it. In-memory rows are never cached. Nor is an object with rows excluded from this query: duplicates depend on the other sources,
+//! and an unreadable block may be readable later.
 
 use crate::metrics::Metrics;
 use crate::request::caller::Caller;
@@ -16,26 +16,27 @@ use skald_store::{Catalog, DataObject};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Which part of the cache one entry may take at most.
+/// An entry may use at most the cache size divided by this.
 const ENTRY_SHARE: u64 = 16;
-/// Parts with a lock and a share of the size each. A part keeps nothing that is larger than it, so there are fewer than of the largest entries.
+/// Each shard has its own lock and share of the capacity. A shard rejects entries larger than itself, so there must be few enough shards
+/// for the largest entry to fit.
 const SHARDS: usize = ENTRY_SHARE as usize / 2;
-/// Entries that are expected, about.
+/// Estimated number of entries.
 const ITEMS: usize = 1024;
-/// Bytes of an entry beside its state and fragment, about.
+/// Approximate size of an entry, excluding its state and fragment.
 const ENTRY_OVERHEAD: u64 = 128;
 
-/// Partial states by what they count, bounded in bytes: what was not used for long goes first.
+/// A size-limited cache of partial states. Entries not used recently are evicted first.
 pub(crate) struct ResultCache {
     entries: Cache<Key, Arc<PartialState>, Weight>,
     /// Largest entry; larger ones would push out too many others.
     entry_max: u64,
-    /// How many removals of objects the entries reflect.
+    /// The catalogue's removal count when the entries were last pruned.
     removals: AtomicU64,
     metrics: Metrics,
 }
 
-/// What a state counts. An object's number is of one tenant, and never used again in this process.
+/// Identifies a state. An object id belongs to one tenant and is never reused within a process.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Key {
     object: u64,
@@ -49,13 +50,13 @@ struct Weight;
 
 impl Weighter<Key, Arc<PartialState>> for Weight {
     fn weight(&self, key: &Key, state: &Arc<PartialState>) -> u64 {
-        // Keys of one query share the fragment; each counts it, since others of them may be gone.
+        // A query's keys share the fragment, but each is charged for it because the others may be evicted.
         state.heap_bytes() as u64 + key.fragment.len() as u64 + ENTRY_OVERHEAD
     }
 }
 
 impl ResultCache {
-    /// Holds up to `size` bytes; with none it keeps nothing.
+    /// Holds up to `size` bytes; 0 disables the cache.
     pub(crate) fn new(size: u64, metrics: Metrics) -> Self {
         let options = OptionsBuilder::new().estimated_items_capacity(ITEMS).weight_capacity(size).shards(SHARDS).build();
         let options = options.expect("both capacities are set");
@@ -65,7 +66,7 @@ impl ResultCache {
         ResultCache { entries, entry_max, removals: AtomicU64::new(0), metrics }
     }
 
-    /// Lets go of states of objects that are gone. Nobody asks for them again, but they would keep others out.
+    /// Evicts the states of removed objects, which would only waste space.
     fn follow(&self, catalog: &Catalog) {
         let removals = catalog.removals();
         if self.removals.swap(removals, Ordering::Relaxed) != removals {
@@ -76,28 +77,28 @@ impl ResultCache {
     }
 }
 
-/// What a query may take from the cache and keep in it, for one of its leaves.
+/// One query leaf's view of the cache.
 pub(crate) struct Shelf {
     cache: Arc<ResultCache>,
     fragment: Arc<str>,
     is_named: bool,
-    /// Whether the leaf has one window only: then it can use the states of whole objects only.
+    /// Whether the leaf has a single window, and so can only use states of whole objects.
     whole_only: bool,
     stored: AtomicU64,
     stored_bytes: AtomicU64,
 }
 
-/// What is known of an object before it is counted.
+/// The result of a cache lookup for one object.
 pub(crate) enum Known {
     Found(Arc<PartialState>),
-    /// Its state can be kept once all of its rows, which are between these times, are counted.
+    /// A miss. The state can be cached once all its rows, which lie between these times, are counted.
     Wanted(Timestamp, Timestamp),
-    /// It counts for this query alone.
+    /// Not cacheable.
     Alone,
 }
 
 impl Shelf {
-    /// `None` where nothing of the leaf may be kept, or the caller wants none of it.
+    /// `None` if the leaf is not cacheable, or the cache is disabled or bypassed.
     pub(crate) fn of(cache: &Arc<ResultCache>, catalog: &Catalog, caller: &Caller, leaf: &RangeLeaf) -> Option<Self> {
         let fragment = leaf.fragment().filter(|_| cache.entry_max > 0 && caller.takes_cached())?.clone();
         cache.follow(catalog);
@@ -110,7 +111,7 @@ impl Shelf {
         Key { object: object.id(), is_named: self.is_named, fragment: self.fragment.clone() }
     }
 
-    /// What is known of each object of `sources`, in their order.
+    /// Looks up each object of `sources`, in order.
     pub(crate) fn look_up(&self, sources: &Sources) -> (Vec<Known>, CacheStats) {
         let mut stats = CacheStats { requests: 1, ..CacheStats::default() };
         let known = spans(sources).into_iter().zip(&sources.objects).enumerate().map(|(number, (span, open))| {
@@ -135,7 +136,7 @@ impl Shelf {
         (known, stats)
     }
 
-    /// Keeps the state of an object, unless it is too large.
+    /// Caches an object's state, unless it is too large.
     pub(crate) fn keep(&self, object: &DataObject, state: Arc<PartialState>) {
         let (key, bytes) = (self.key(object), state.heap_bytes() as u64);
         if Weight.weight(&key, &state) <= self.cache.entry_max {
@@ -146,14 +147,14 @@ impl Shelf {
         }
     }
 
-    /// What was kept so far.
+    /// Stats for the states cached so far.
     pub(crate) fn kept(&self) -> CacheStats {
         let (stored, stored_bytes) = (self.stored.load(Ordering::Relaxed), self.stored_bytes.load(Ordering::Relaxed));
         CacheStats { stored, stored_bytes, ..CacheStats::default() }
     }
 }
 
-/// Earliest and latest row of each object; none without rows, or where some of them are deleted, or repeat entries of other sources.
+/// The time span of each object's rows. `None` if it has no rows, or if some are deleted or duplicates.
 fn spans(sources: &Sources) -> Vec<Option<(Timestamp, Timestamp)>> {
     let mut spans = vec![None; sources.objects.len()];
     let mut repeats = vec![false; sources.objects.len()];

@@ -1,7 +1,7 @@
-//! Copies that several ingesters flushed of the same rows: one is enough, and the others are left out without being read.
+//! When several ingesters have flushed the same rows, keeps one replica and skips the others without reading them.
 //!
-//! An object has a digest of the rows that each stream has in each hour. Where those of two ingesters add up to the same, they have the same rows. Where not, contents
-//! are compared as everywhere ([`super::overlap`]).
+//! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. Otherwise the
+//! contents are compared as usual ([`super::overlap`]).
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -30,7 +30,7 @@ enum Digests {
     Known(Arc<WindowDigests>),
 }
 
-/// Leaves out the runs of which another ingester has all rows.
+/// Drops runs whose rows another ingester has in full.
 pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
     let disks: Vec<DiskId> = sources.objects.iter().map(|open| open.footer.info.disk).collect();
     if disks.windows(2).all(|pair| pair[0] == pair[1]) {
@@ -62,7 +62,7 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
     reader.work.steps(steps, find).await
 }
 
-/// The objects that have rows of a stream in an hour in which those of another ingester have some too.
+/// The objects that share a stream and hour with another ingester's objects.
 fn shared(streams: &[StreamSources], disks: &[DiskId]) -> BTreeSet<usize> {
     let (mut shared, mut by_hour) = (BTreeSet::new(), FxHashMap::<i64, Vec<usize>>::default());
     for stream in streams {
@@ -84,7 +84,7 @@ fn shared(streams: &[StreamSources], disks: &[DiskId]) -> BTreeSet<usize> {
     shared
 }
 
-/// Reads the digests of some objects; the memory that they take.
+/// Reads the digests of the `shared` objects and returns them with their memory reservation.
 async fn read(reader: &Reader, objects: &[Arc<OpenObject>], shared: &BTreeSet<usize>) -> Result<(Vec<Digests>, Held), QueryError> {
     let digests_of = |object: &usize| -> BoxFuture<'static, (usize, Option<Arc<WindowDigests>>)> {
         let (object, open, reader) = (*object, objects[*object].clone(), reader.clone());
@@ -100,7 +100,7 @@ async fn read(reader: &Reader, objects: &[Arc<OpenObject>], shared: &BTreeSet<us
     Ok((known, held))
 }
 
-/// For each run of a stream whether another ingester has all of its rows. Of those who have the same, the first stays.
+/// For each run of a stream, whether another ingester has all its rows. The first of several identical replicas is kept.
 fn copies(runs: &[RunSource], disks: &[DiskId], digests: &[Digests]) -> Vec<bool> {
     let mut by_hour: BTreeMap<i64, BTreeMap<DiskId, RowDigest>> = BTreeMap::new();
     let mut seen = BTreeSet::new();
@@ -118,7 +118,7 @@ fn copies(runs: &[RunSource], disks: &[DiskId], digests: &[Digests]) -> Vec<bool
                     *sum = sum.plus(*digest);
                 }
             }
-            // Nobody knows what this one has, in whatever hour.
+            // Without digests, this object's rows are unknown for every hour.
             Digests::Unknown => return vec![false; runs.len()],
         }
     }
@@ -158,7 +158,7 @@ mod tests {
         Limits { max_query_length: Duration::ZERO, ..Limits::default() }
     }
 
-    /// Stores rows, named by their minute of the day, as one ingester flushes them: in objects of so many.
+    /// Flushes one ingester's rows, given by minute of the day, into objects of `rows_of_object` rows.
     fn flush(world: &mut World, disk: u128, minutes: &[i64], rows_of_object: usize) {
         world.disk = DiskId(disk);
         let lines: Vec<(i64, String)> = minutes.iter().map(|minute| (minute * 60_000_000_000, format!("minute {minute}"))).collect();
@@ -168,7 +168,7 @@ mod tests {
         }
     }
 
-    /// The rows of the answer, and in how many blocks they are looked for.
+    /// The result rows and the number of blocks to read.
     fn read(world: &World) -> (Vec<i64>, usize) {
         let text = "{app=\"a\"}";
         let expr = skald_logql::parse(text).expect("valid");

@@ -10,17 +10,17 @@ use skald_store::{Catalog, OpenObject, ReadError};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Parts that stand closer than this are read at once, with what lies between.
+/// Parts at most this far apart are fetched in one read, including the gap.
 const GAP_MAX: u64 = 16 * 1024;
 
-/// Bytes of the parts of one block that a query needs. They, and what is decoded of them, are counted until it is dropped.
+/// The fetched parts of one block. They and their decoded form stay charged to the budget until this is dropped.
 pub(crate) struct RawBlock {
     parts: Vec<(u64, Bytes)>,
     pub(crate) bytes: u64,
     _held: Held,
 }
 
-/// Decoded columns of one block; what was not asked for is empty.
+/// The decoded columns of one block. Columns that were not requested are empty.
 pub(crate) struct BlockColumns {
     pub(crate) timestamps: Vec<i64>,
     pub(crate) line_ends: Vec<u32>,
@@ -57,7 +57,7 @@ pub(crate) fn extents_needed<'a>(block: &'a BlockEntry, needs: &Needs, frames: &
     extents
 }
 
-/// What is to be read of a block: parts, neighbours at once.
+/// A planned read of a block's parts, with nearby ranges coalesced.
 pub(crate) struct Fetch {
     extents: Vec<Extent>,
     ranges: Vec<Range<u64>>,
@@ -66,7 +66,7 @@ pub(crate) struct Fetch {
 }
 
 impl Fetch {
-    /// Takes the memory for parts of a block as they are stored and as they are decoded.
+    /// Reserves memory for the parts in both stored and decoded form.
     pub(crate) fn new(work: &Work, block: &BlockEntry, extents: &[&Extent]) -> Result<Self, BudgetError> {
         let mut ranges: Vec<Range<u64>> = extents.iter().map(|extent| extent.range()).collect();
         ranges.sort_by_key(|range| range.start);
@@ -96,11 +96,11 @@ impl Fetch {
     }
 }
 
-/// What a part decodes to at most, about: its bytes once more where they are unpacked first, and numbers for each row.
+/// Rough upper bound on a part's decoded size, including any decompression buffer and per-row numbers.
 fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
     let (raw, rows) = (u64::from(extent.raw_len), u64::from(block.rows));
     match extent.part {
-        // Beside the lines, their values and the places of these.
+        // The lines, plus their values and the values' offsets.
         Part::Lines { .. } if extent.codec == Codec::Columnar => 2 * raw,
         Part::Lines { .. } => raw,
         Part::Timestamps { .. } => raw + 8 * rows,
@@ -124,7 +124,7 @@ impl RawBlock {
         let timestamps = decoder.timestamps(block, self.part(&block.timestamps))?;
         let line_ends = match needs.lines {
             LineNeed::None => Vec::new(),
-            // Whoever opens such a frame gets the ends with the lines.
+            // Decoding a columnar frame yields the line ends anyway.
             LineNeed::Bytes if frames.0.is_empty() && block.frames.iter().all(|frame| frame.extent.codec == Codec::Columnar) => Vec::new(),
             LineNeed::Lengths | LineNeed::Bytes => decoder.line_ends(block, self.part(&block.line_lengths))?,
         };
@@ -136,13 +136,13 @@ impl RawBlock {
         Ok(BlockColumns { timestamps, line_ends, frames, columns })
     }
 
-    /// Decodes the first `len` bytes of a frame of lines, or some more.
+    /// Decodes at least the first `len` bytes of a frame of lines.
     pub(crate) fn decode_frame(&self, decoder: &mut Decoder, frame: &FrameEntry, len: usize) -> Result<Vec<u8>, FormatError> {
         decoder.frame_start(frame, self.part(&frame.extent), len)
     }
 }
 
-/// The bytes of a part among those that were read.
+/// Finds a part's bytes in the fetched ranges.
 fn part<'a>(parts: &'a [(u64, Bytes)], extent: &Extent) -> &'a [u8] {
     let range = extent.range();
     let holds = |start: u64, bytes: &Bytes| start <= range.start && range.end <= start + bytes.len() as u64;
@@ -156,7 +156,7 @@ impl BlockColumns {
         self.line_ends[frame.row_range()].iter().map(|end| end - frame.line_start).collect()
     }
 
-    /// The rows `range` of the block, all columns; only where all columns and the frames of these rows were decoded.
+    /// Copies the rows in `range`. All columns, and the frames of these rows, must have been decoded.
     pub(crate) fn rows(&self, range: Range<usize>) -> Rows {
         let mut builder = skald_model::RowsBuilder::default();
         for (frame, bytes) in &self.frames {
@@ -174,7 +174,6 @@ impl BlockColumns {
     }
 }
 
-/// A block as queries ask for it.
 #[derive(Clone)]
 pub(crate) struct BlockRef {
     pub(crate) open: Arc<OpenObject>,

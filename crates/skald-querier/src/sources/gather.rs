@@ -18,10 +18,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use tracing::{Instrument, info_span};
 
-/// Bytes that a run takes until it has been read.
+/// Memory used per run until it is read.
 const RUN_BYTES: u64 = (size_of::<RunSource>() + size_of::<UnitRun>()) as u64;
 
-/// Asks memory first and the catalogue then: what is flushed in between is in the first answer, and its objects are left out of the second.
+/// Queries memory first and then the catalogue. Rows flushed in between are in the first result, so their objects are excluded from the
+/// second.
 pub(crate) async fn gather(
     ingester: &dyn Ingester,
     reader: &Reader,
@@ -56,7 +57,7 @@ pub(crate) async fn gather(
         for (matcher, in_memory, opened) in found {
             let view = &matcher.view;
             for SelectedRows { generation, streams, .. } in in_memory.rows {
-                // The ingester knows the selector only, not what the stages of the query demand of labels.
+                // The ingester applies only the selector to labels, not the query's label filters.
                 for stream in streams.into_iter().filter(|stream| matcher.can_match(&stream.labels)) {
                     builder.add_memory(&view.labels(&stream.labels), generation, stream.chunks)?;
                 }
@@ -83,7 +84,7 @@ pub(crate) async fn gather(
     reader.work.steps(steps, build).await
 }
 
-/// Rows of memory as sources.
+/// Wraps in-memory rows as sources.
 pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: TimeRange) -> Result<Sources, QueryError> {
     let (work, steps) = (reader.work.clone(), memory::steps(&rows));
     let build = move || {
@@ -124,7 +125,7 @@ impl Builder {
         &mut streams[at]
     }
 
-    /// Chunks are counted where they are, in the memtable; one that nobody else holds any more is counted here.
+    /// Shared chunks are charged to the memtable. A chunk with no other owner is charged to this query.
     fn add_memory(&mut self, labels: &Labels, at: GenerationPart, chunks: Vec<Arc<Rows>>) -> Result<(), QueryError> {
         let own = chunks.iter().filter(|chunk| Arc::strong_count(chunk) == 1).map(|chunk| chunk.heap_bytes() as u64);
         self.held.grow(own.sum::<u64>() + chunks.len() as u64 * RUN_BYTES)?;
@@ -176,12 +177,12 @@ impl Builder {
     }
 }
 
-/// The earliest rows of an object.
+/// The generation part that an object's earliest rows came from.
 fn at_of(open: &OpenObject) -> GenerationPart {
     GenerationPart { generation: open.footer.info.generation, part: open.footer.info.part }
 }
 
-/// Sources come in the order of their generations, rows of a part of one after those of the part before.
+/// Orders sources by generation, then part, then row.
 fn order(at: GenerationPart, row: u64) -> (u64, u64) {
     (at.generation.0, u64::from(at.part) << 40 | row)
 }

@@ -1,4 +1,4 @@
-//! Asking the indexes of tables: which streams a selector wants, and what they have in which objects.
+//! Queries table indexes for the streams that match a selector and the objects that contain them.
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -14,15 +14,15 @@ use skald_model::TimeRange;
 use skald_store::{IndexError, IndexSelection, KeptStreams, OpenIndex};
 use std::sync::Arc;
 
-/// Pieces of index files that are read at a time.
+/// Maximum number of concurrent index reads.
 const READS_MAX: usize = 4;
-/// What a byte of an index file takes decoded, about.
+/// Approximate ratio of decoded to stored size for index files.
 const DECODED_RATIO: u64 = 16;
-/// Most bytes of an index file whose streams are kept decoded for the next question.
+/// Maximum stored size of a selection whose decoded streams are cached for later queries.
 const KEPT_MAX: u64 = 1 << 20;
 
-/// The matchers of a selector, as an index asks them. `label_values` are what streams need that have the label at all. Nothing where a pattern is none that
-/// an index knows.
+/// Converts a selector to index matchers. `label_values` constrain only streams that have the label. Returns `None` if the index does not
+/// support one of the patterns.
 pub(crate) fn matchers(selector: &Selector, label_values: &[(String, Vec<String>)]) -> Option<Vec<Matcher>> {
     let of_selector = selector.matchers().iter().map(|matcher| {
         let (negated, test) = match matcher.op {
@@ -40,21 +40,21 @@ pub(crate) fn matchers(selector: &Selector, label_values: &[(String, Vec<String>
     of_selector.chain(of_filters).collect()
 }
 
-/// What the index of a table selects.
+/// A selection from one table's index.
 pub(crate) struct Chosen {
     /// Number of the table.
     pub(crate) table: usize,
     pub(crate) selection: Arc<IndexSelection>,
 }
 
-/// The index of a table did not answer, and the log says why.
+/// A table's index failed. The reason has been logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Silent {
     /// Number of the table.
     pub(crate) table: usize,
 }
 
-/// Some of the streams that an index selects. Counted until it is dropped.
+/// A batch of streams selected by an index. Charged to the budget until dropped.
 pub(crate) struct IndexBatch {
     /// Number of the table.
     pub(crate) table: usize,
@@ -64,19 +64,19 @@ pub(crate) struct IndexBatch {
     _held: Held,
 }
 
-/// What the index of a table says of the streams that a query wants.
+/// The result of looking up a query's streams in one table's index.
 pub(crate) enum Answered {
-    /// All of them, whenever they have rows.
+    /// All matching streams, regardless of time.
     Known {
         table: usize,
         streams: Arc<[IndexedStream]>,
     },
-    /// Too many to be kept: those that have rows in the range, still to be read.
+    /// Too many to cache. Selects those with rows in the range, which still have to be read.
     Chosen(Chosen),
     Silent(Silent),
 }
 
-/// What each index selects, or which did not answer; nothing is read for it.
+/// Each index's selection or failure. Does not read the selected streams.
 pub(crate) async fn choose(
     reader: &Reader,
     tables: &[IndexedTable],
@@ -92,7 +92,7 @@ pub(crate) async fn choose(
     Ok(chosen)
 }
 
-/// What each index says, from what is kept of earlier questions where that is possible.
+/// Queries each index, using cached results where possible.
 pub(crate) async fn answers(
     reader: &Reader,
     tables: &[IndexedTable],
@@ -141,14 +141,14 @@ async fn answer(
     Ok((answered, used))
 }
 
-/// Whether a stream has rows before the end of the range and behind its start.
+/// Whether a stream's overall time span overlaps `range`.
 fn reaches_into(stream: &IndexedStream, range: TimeRange) -> bool {
     let min = stream.references.iter().map(|one| one.min_time).min();
     let max = stream.references.iter().map(|one| one.max_time).max();
     min.zip(max).is_some_and(|(min, max)| range.overlaps(min, max))
 }
 
-/// Reads the streams that matchers select, and keeps them unless they are too many.
+/// Reads the matching streams and caches them unless there are too many.
 async fn keep(
     reader: &Reader,
     index: &Arc<OpenIndex>,
@@ -191,7 +191,7 @@ async fn choose_one(
     Ok(selection.map(|selection| Chosen { table, selection: Arc::new(selection) }).map_err(|_| Silent { table }))
 }
 
-/// Labels and references of what was chosen, piece by piece.
+/// Reads the labels and references of the chosen streams in batches.
 pub(crate) fn read(reader: &Reader, chosen: Vec<Chosen>) -> impl Stream<Item = Result<Result<IndexBatch, Silent>, QueryError>> + '_ {
     let pieces = chosen
         .into_iter()

@@ -1,4 +1,4 @@
-//! What the ingester holds of the streams that a question is about.
+//! Fetches a query's unflushed data from the ingester.
 
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
@@ -11,17 +11,17 @@ use std::collections::HashSet;
 
 /// The whole answer of the ingesters.
 pub(crate) struct InMemory {
-    /// Data objects of these parts of generations must not be read beside it.
+    /// The generation parts included in this result. Their data objects must not also be read.
     pub(crate) covered: HashSet<(DiskId, GenerationPart)>,
-    /// What may be missing.
+    /// Warnings about data that may be missing.
     pub(crate) missing: Vec<String>,
-    /// What the ingesters flushed lately, for a catalogue that they do not share.
+    /// Recently flushed objects, needed if the ingesters do not share our catalogue.
     pub(crate) told: Told,
     pub(crate) rows: Vec<SelectedRows>,
 }
 
 impl InMemory {
-    /// Steps that a look at each chunk takes.
+    /// Cost of visiting every chunk, in steps.
     pub(crate) fn steps(&self) -> usize {
         steps(&self.rows)
     }
@@ -31,11 +31,11 @@ pub(crate) fn steps(rows: &[SelectedRows]) -> usize {
     rows.iter().flat_map(|rows| &rows.streams).map(|stream| 1 + stream.chunks.len()).sum()
 }
 
-/// What is asked for of streams.
+/// Which data to request for each stream.
 pub(crate) enum Part<'a> {
     Labels,
     Rows,
-    /// At least the rows that can pass.
+    /// At least the rows that can pass the pipeline.
     RowsFor(&'a Pipeline),
 }
 
@@ -50,7 +50,7 @@ pub(crate) async fn select(
 ) -> Result<InMemory, QueryError> {
     let with_objects = reader.catalog.needs_telling();
     let labels_only = matches!(part, Part::Labels);
-    // Within one process rows are shared, which costs less than leaving some out.
+    // Within one process, sharing rows is cheaper than filtering them.
     let line_filters =
         if let (Part::RowsFor(pipeline), true) = (part, with_objects) { pipeline.line_filters_text() } else { String::new() };
     let request = SelectRequest {
@@ -111,7 +111,7 @@ mod tests {
         })
     }
 
-    /// The selector as a query has it, or as lists of series do, which may ask for everything.
+    /// Compiles the selector as a query would, or as a series request would, which may match everything.
     fn planned(matchers: Vec<Matcher>) -> Selector {
         let text = LogExpr { matchers, stages: Vec::new() }.to_string();
         match skald_logql::parse(&text).map(|expr| plan(&expr, &Params::over(Timestamp(0), Timestamp(1)))) {
@@ -137,7 +137,7 @@ mod tests {
                 let texts: Vec<String> = views.map(|view| view.selector().to_string()).collect();
                 let sent = Selectors::parse(&texts).expect("what is sent can be read");
                 for labels in &streams {
-                    // Of several tenants, matchers on the tenant's label ask for the tenant.
+                    // With several tenants, matchers on the tenant label match the tenant id.
                     let value = |name: &str| match name == TENANT_LABEL && tenants.len() > 1 {
                         true => tenant.as_str(),
                         false => labels.get(name).unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! Where the rows of a query stand: chunks of memory and runs of blocks, by stream.
+//! Locates a query's rows: in-memory chunks and runs in blocks, grouped by stream.
 
 pub(crate) mod cache;
 pub(crate) mod copies;
@@ -24,12 +24,12 @@ use skald_store::OpenObject;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Rows of one stream that stand together.
+/// Contiguous rows of one stream.
 pub(crate) struct RunSource {
     pub(crate) min: Timestamp,
     pub(crate) max: Timestamp,
     pub(crate) rows: u32,
-    /// Source and first row: of equal entries the one with the lowest wins, and equal timestamps come in this order.
+    /// Source and first row. Orders entries with equal timestamps; among duplicates, the lowest wins.
     pub(crate) order: (u64, u64),
     pub(crate) place: Place,
     /// The rows that no earlier source has; `None` means all.
@@ -51,7 +51,7 @@ impl Place {
         }
     }
 
-    /// What the directory says of a run, and the metadata columns that its block has.
+    /// A run's counts from the directory, and its block's metadata columns.
     pub(crate) fn counts<'a>(&self, objects: &'a [Arc<OpenObject>]) -> Option<(RunCounts, &'a [ColumnEntry])> {
         match self {
             Place::Memory(_) => None,
@@ -74,7 +74,7 @@ pub(crate) struct StreamSources {
 }
 
 impl StreamSources {
-    /// Steps that a look at each run of these streams takes.
+    /// Cost of visiting every run of these streams, in steps.
     pub(crate) fn steps(streams: &[StreamSources]) -> usize {
         streams.iter().map(|stream| 1 + stream.runs.len()).sum()
     }
@@ -84,9 +84,9 @@ impl StreamSources {
 #[derive(Default)]
 pub(crate) struct Sources {
     pub(crate) objects: Vec<Arc<OpenObject>>,
-    /// Of these, the ones that have, or may have, wanted streams with rows outside of the range.
+    /// Objects in which selected streams may have rows outside the range.
     pub(crate) outside: HashSet<usize>,
-    /// Of these, the ones of which runs were left out: they cannot be read, or are copies.
+    /// Objects with runs that were dropped as unreadable or as replicas.
     pub(crate) partial: HashSet<usize>,
     pub(crate) streams: Vec<StreamSources>,
     pub(crate) warnings: Vec<String>,
@@ -96,7 +96,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Bytes of the lines of all runs that reach into a range.
+    /// Line bytes of all runs that overlap `range`.
     pub(crate) fn line_bytes(&self, range: TimeRange) -> u64 {
         let inside = self.streams.iter().flat_map(|stream| &stream.runs).filter(|run| range.overlaps(run.min, run.max));
         inside.map(|run| run.place.line_bytes()).sum()

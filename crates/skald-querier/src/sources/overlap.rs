@@ -1,4 +1,4 @@
-//! One entry, counted once: finds the rows of a stream that several sources hold.
+//! Deduplication: finds the rows of a stream that appear in several sources.
 //!
 //! Sources that do not overlap in time cannot share an entry. Where they do, timestamps are compared first, and the contents only of rows
 //! with equal timestamps.
@@ -18,17 +18,17 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
-/// Raw bytes of lines after which the comparison of sources goes on with later times: what is held of a long overlap stays bounded.
+/// Raw line bytes compared per time window. Bounds memory use for long overlaps.
 const WINDOW_BYTES: u64 = 32 << 20;
-/// What the comparison of a window may hold, in bytes of its lines: decoded, copied and ordered by time.
+/// Memory needed to decode, copy and sort a window, as a multiple of its line bytes.
 const WINDOW_HOLDS: u64 = 16;
-/// Bytes of a row's place in a window, beside its line.
+/// Per-row overhead in a window.
 const ROW_BYTES: u64 = 16;
-/// Bytes of a candidate, also while candidates are put in order.
+/// Memory per candidate, including space for sorting.
 const CANDIDATE_BYTES: u64 = 2 * size_of::<Candidate>() as u64;
 /// Timestamps that are decoded in a step.
 const ROWS_PER_STEP: usize = 16;
-/// Blocks whose timestamps are kept at hand for the other streams that share them.
+/// Number of blocks whose timestamps are cached for other streams in the same block.
 const BLOCKS_MAX: usize = 256;
 
 /// Sets [`RunSource::keep`] wherever another source may hold the same entries. A run that cannot be read is left out, with a warning.
@@ -42,7 +42,7 @@ pub(crate) async fn drop_duplicates(reader: &Reader, mut sources: Sources) -> Re
     let window_bytes = WINDOW_BYTES.min(reader.work.budget().limit() / WINDOW_HOLDS);
     let mut finder = Finder { reader, objects: sources.objects.clone(), blocks: HashMap::new(), window_bytes };
     for i in overlapping {
-        // What an unreadable run would have been compared with is compared anew without it: it must not hide entries that others have.
+        // Redo the comparison without any unreadable run, so that it cannot mask entries that other runs have.
         loop {
             let unreadable = finder.drop_from(&mut sources.streams[i]).await?;
             if unreadable.is_empty() {
@@ -66,19 +66,19 @@ pub(crate) async fn drop_duplicates(reader: &Reader, mut sources: Sources) -> Re
     Ok(sources)
 }
 
-/// Sorts the runs of each stream by first time; the streams with runs that may share entries.
+/// Sorts each stream's runs by start time. Returns the streams that may have duplicates.
 fn sort_and_find(streams: &mut [StreamSources]) -> Vec<usize> {
     streams.iter_mut().for_each(|stream| stream.runs.sort_by_key(|run| (run.min, run.max, run.order)));
     (0..streams.len()).filter(|i| !clusters(&streams[*i].runs).is_empty()).collect()
 }
 
-/// By number, the runs of a stream that cannot be read, and why.
+/// Read errors by run index.
 type Unreadable = BTreeMap<usize, String>;
 
 /// Timestamps of a block, or why they cannot be read.
 type Times = Result<(Arc<BlockColumns>, Arc<RawBlock>), String>;
 
-/// Reads what is needed to tell entries apart.
+/// Reads the data needed to find duplicates.
 struct Finder<'a> {
     reader: &'a Reader,
     objects: Vec<Arc<OpenObject>>,
@@ -86,18 +86,18 @@ struct Finder<'a> {
     window_bytes: u64,
 }
 
-/// A part of the time in which runs of a stream may share entries.
+/// A time window in which a stream's runs may share entries.
 struct Window<'a> {
     /// The first of these runs.
     first: usize,
-    /// By run the times that others may have too.
+    /// For each run, the time span that may contain duplicates.
     times: &'a [Option<(Timestamp, Timestamp)>],
     min: Timestamp,
     max: Timestamp,
 }
 
 impl Finder<'_> {
-    /// Finds the repeated entries of one stream, anew each time it is called. They are only right when no run was unreadable.
+    /// Recomputes one stream's duplicates from scratch. The result is valid only if every run was readable.
     async fn drop_from(&mut self, stream: &mut StreamSources) -> Result<Unreadable, QueryError> {
         let mut unreadable = Unreadable::new();
         stream.runs.iter_mut().for_each(|run| run.keep = None);
@@ -111,7 +111,7 @@ impl Finder<'_> {
         Ok(unreadable)
     }
 
-    /// Finds the repeated entries of a window.
+    /// Finds the duplicates in a window.
     async fn drop_from_window(
         &mut self,
         stream: &mut StreamSources,
@@ -148,7 +148,7 @@ impl Finder<'_> {
         Ok(())
     }
 
-    /// The rows of run number `i` with these timestamps; or why it cannot be read.
+    /// Adds the rows of run `i` within `times` to `all`. The inner error means that the run is unreadable.
     async fn add_candidates(
         &mut self,
         run: &RunSource,
@@ -171,7 +171,7 @@ impl Finder<'_> {
         Ok(Ok(()))
     }
 
-    /// The entries of the runs that candidates are in, as far as they can be read.
+    /// Loads the rows of each readable run that has candidates.
     async fn rows_of(
         &self,
         stream: &StreamSources,
@@ -191,7 +191,7 @@ impl Finder<'_> {
                     let range = run.row_range();
                     match self.read(*object, *block, &everything, range.clone()).await? {
                         Ok((columns, raw)) => {
-                            // What was decoded stays counted while the rows are copied out of it.
+                            // Keep the decoded block charged to the budget while copying from it.
                             let copy = move || {
                                 let rows = Arc::new(columns.rows(range));
                                 drop((columns, raw));
@@ -219,7 +219,7 @@ impl Finder<'_> {
             self.blocks.clear();
         }
         let read = match self.read(object, number, &times_only, 0..0).await {
-            // What is kept for other streams only is given up first.
+            // Free the timestamp cache and retry.
             Err(QueryError::Budget(_)) if !self.blocks.is_empty() => {
                 self.blocks.clear();
                 self.read(object, number, &times_only, 0..0).await?
@@ -231,7 +231,8 @@ impl Finder<'_> {
         Ok(times)
     }
 
-    /// Columns of a block, with the lines of `rows` where lines are needed, and what they were decoded of; or why they cannot be read.
+    /// Reads a block's columns, and the lines of `rows` if needed, and returns them with the raw block. The inner error means that the
+    /// block is unreadable.
     async fn read(
         &self,
         object: usize,
@@ -248,7 +249,7 @@ impl Finder<'_> {
             Err(error) => return Ok(Err(missing(&error))),
         };
         let (of_block, needs) = (block.clone(), needs.clone());
-        // Lines take far longer than times.
+        // Lines are much slower to decode than timestamps.
         let steps = if needs.lines == LineNeed::Bytes { usize::MAX } else { block.entry().rows as usize / ROWS_PER_STEP };
         let decode = move || {
             let columns = raw.decode(&mut Decoder::new(), of_block.entry(), &needs, &FramesOf(std::slice::from_ref(&rows)));
@@ -283,7 +284,8 @@ fn object(run: &RunSource) -> Option<usize> {
     run.place.object()
 }
 
-/// Whether runs that overlap can hold an entry twice: not when they all are of one object, nor when one chunk has no time twice.
+/// Whether overlapping runs can contain duplicates. They cannot if they are all in one object, or are a single chunk with strictly
+/// increasing timestamps.
 fn may_repeat(runs: &[RunSource]) -> bool {
     match runs {
         [RunSource { place: Place::Memory(rows), .. }] => !rows.timestamps().windows(2).all(|pair| pair[0] < pair[1]),
@@ -292,7 +294,7 @@ fn may_repeat(runs: &[RunSource]) -> bool {
     }
 }
 
-/// For each run of a cluster the times that others may have too. A chunk of memory may repeat itself anywhere.
+/// For each run of a cluster, the time span that may contain duplicates. An in-memory chunk may have internal duplicates anywhere.
 fn shared_times(runs: &[RunSource]) -> Vec<Option<(Timestamp, Timestamp)>> {
     let latest = runs.iter().scan(Timestamp::MIN, |latest, run| {
         *latest = run.max.max(*latest);
@@ -315,8 +317,8 @@ fn shared_times(runs: &[RunSource]) -> Vec<Option<(Timestamp, Timestamp)>> {
     (0..runs.len()).map(of).collect()
 }
 
-/// Cuts the time of a cluster wherever the runs that begin in a piece have this many bytes of lines. Equal entries have equal times, so
-/// that each piece can be looked at by itself.
+/// Splits a cluster into time windows, starting a new one once the runs that begin in the current one reach `window_bytes`. Duplicates have
+/// equal timestamps, so the windows are independent.
 fn windows(runs: &[RunSource], window_bytes: u64) -> Vec<(Timestamp, Timestamp)> {
     let (mut found, mut start, mut bytes) = (Vec::new(), Timestamp::MIN, 0);
     for run in runs {
@@ -330,7 +332,7 @@ fn windows(runs: &[RunSource], window_bytes: u64) -> Vec<(Timestamp, Timestamp)>
     found
 }
 
-/// The rows whose timestamp comes more than once, and not only in one object, in order of timestamp, then precedence.
+/// The rows that share a timestamp, unless they are all in one object. Sorted by timestamp, then precedence.
 fn repeated_times(mut all: Vec<Candidate>) -> Vec<Candidate> {
     all.sort_unstable_by_key(|candidate| (candidate.at, candidate.order));
     let may_repeat =
@@ -338,7 +340,7 @@ fn repeated_times(mut all: Vec<Candidate>) -> Vec<Candidate> {
     all.chunk_by(|a, b| a.at == b.at).filter(may_repeat).flatten().copied().collect()
 }
 
-/// A row that another may equal.
+/// A possible duplicate.
 #[derive(Clone, Copy)]
 struct Candidate {
     at: i64,
@@ -368,7 +370,7 @@ fn repeated_entries(candidates: &[Candidate], rows: &FxHashMap<usize, Arc<Rows>>
     gone.into_iter().collect()
 }
 
-/// Equal for equal entries: metadata columns are added up, since they may stand in any order.
+/// Hashes an entry. The hashes of metadata columns are summed, so their order does not matter.
 fn entry_hash(rows: &Rows, row: usize) -> u64 {
     use std::hash::BuildHasher;
     let hasher = rustc_hash::FxBuildHasher;
@@ -390,7 +392,7 @@ mod tests {
         RunSource { min, max, rows: rows.len() as u32, order: (order, 0), place: Place::Memory(rows), keep: None }
     }
 
-    /// Which rows stay of each chunk, chunks in order of first time.
+    /// The rows kept from each chunk, with chunks sorted by start time.
     fn kept(mut runs: Vec<RunSource>) -> Vec<Vec<u32>> {
         runs.sort_by_key(|run| (run.min, run.max, run.order));
         let mut all = Vec::new();

@@ -1,10 +1,10 @@
-//! Rows of which only their number, their bytes and their first and last time are known.
+//! Row summaries: only count, size and time span.
 
 use skald_block::Run;
 use skald_index::Reference;
 use skald_model::Timestamp;
 
-/// What is known of rows of one stream that stand together, in one block or in one object.
+/// A summary of one stream's contiguous rows in a block or object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Piece {
     /// Time of the first row.
@@ -19,7 +19,6 @@ pub(crate) struct Piece {
 }
 
 impl Piece {
-    /// What a directory says of a run.
     pub(crate) fn of_run(run: &Run) -> Self {
         Piece {
             min: run.min_time,
@@ -30,14 +29,13 @@ impl Piece {
         }
     }
 
-    /// What an index says of the rows that a stream has in an object.
     pub(crate) fn of_reference(reference: &Reference) -> Self {
         let Reference { min_time, max_time, rows, line_bytes, metadata_bytes, .. } = *reference;
         Piece { min: min_time, max: max_time, rows, line_bytes, metadata_bytes }
     }
 
-    /// Rows before `at`, as if their times lay evenly between the first and the last. Both ends are where they are said to be, so that a piece of
-    /// two rows is cut exactly.
+    /// Estimates the number of rows before `at`, assuming even spacing. The first and last rows are exactly at `min` and `max`, so a
+    /// two-row piece splits exactly.
     pub(crate) fn rows_before(&self, at: Timestamp) -> u64 {
         if at <= self.min {
             return 0;
@@ -49,7 +47,7 @@ impl Piece {
         (into * u128::from(self.rows - 1)).div_ceil(span) as u64
     }
 
-    /// Time of a row by its number, as [`Piece::rows_before`] has it, rounded down.
+    /// A row's time under the same assumption as [`Piece::rows_before`], rounded down.
     pub(crate) fn time_of(&self, row: u64) -> Timestamp {
         let (span, last) = (distance(self.min, self.max), u128::from(self.rows - 1));
         if last == 0 {
@@ -58,7 +56,7 @@ impl Piece {
         Timestamp(self.min.0.saturating_add_unsigned((u128::from(row) * span / last) as u64))
     }
 
-    /// What the rows up to a number have of `bytes`: their share, rounded down, so that neighbouring parts add up to the whole.
+    /// The share of `bytes` in the first `rows` rows, rounded down so that adjacent parts add up to the total.
     pub(crate) fn share(&self, bytes: u64, rows: u64) -> u64 {
         (u128::from(bytes) * u128::from(rows) / u128::from(self.rows.max(1))) as u64
     }

@@ -1,4 +1,4 @@
-//! What the index left to be read, for those who ask to see it.
+//! Index lookup statistics for explain.
 
 use super::{Place, Sources};
 use crate::request::profile::IndexProfile;
@@ -8,7 +8,7 @@ use skald_model::{Labels, TimeRange};
 use std::collections::BTreeSet;
 
 impl Matched {
-    /// What was looked up for the object.
+    /// Lookup statistics for this object.
     pub(crate) fn profile(&self, range: TimeRange) -> IndexProfile {
         let Matched { open, streams: wanted, .. } = self;
         let overlaps = |run: &&Run| range.overlaps(run.min_time, run.max_time);

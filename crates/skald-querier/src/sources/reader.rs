@@ -3,7 +3,7 @@ use skald_model::seam::CpuPool;
 use skald_store::Catalog;
 use std::sync::Arc;
 
-/// Reads for one request, within what it may hold.
+/// Reads for one request, within its memory budget.
 #[derive(Clone)]
 pub(crate) struct Reader {
     pub(crate) catalog: Arc<Catalog>,

@@ -1,4 +1,4 @@
-//! What of a tenant's tables a question has to look at: by their indexes where they have one, else object by object.
+//! Finds the objects and streams that a query needs in a tenant's tables: through the index if there is one, otherwise object by object.
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -14,57 +14,57 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Objects that are opened at a time.
+/// Maximum number of objects opened concurrently.
 pub(crate) const OPEN_MAX: usize = 16;
 
-/// The tables of a tenant, all at one instant, without the objects that memory answered for.
+/// A snapshot of a tenant's tables, excluding objects already covered by the in-memory result.
 #[derive(Default)]
 pub(crate) struct Tables {
     pub(crate) indexed: Vec<IndexedTable>,
-    /// Objects whose streams only their footers know.
+    /// Unindexed objects, whose streams must be read from their footers.
     pub(crate) others: Vec<Arc<DataObject>>,
-    /// What is missing.
+    /// Describes any missing data.
     pub(crate) warnings: Vec<String>,
 }
 
-/// A table whose index knows the streams of some of its objects.
+/// A table with an index that covers some of its objects.
 pub(crate) struct IndexedTable {
     pub(crate) index: Arc<OpenIndex>,
-    /// By its number in the index, an object that is asked for. Others are gone, or memory answered for them.
+    /// The objects to query, by their number in the index. `None` if removed or covered by the in-memory result.
     pub(crate) objects: Vec<Option<Arc<DataObject>>>,
-    /// Whether all objects of the index are live, so that there are no other streams in it.
+    /// Whether all indexed objects are live, so that the index has no stale streams.
     pub(crate) is_whole: bool,
 }
 
-/// An object, and its streams that are wanted, by ascending number; at least one. Counted until it is dropped.
+/// An object and its matching streams (at least one), sorted by number. Charged to the budget until dropped.
 pub(crate) struct Matched {
     pub(crate) open: Arc<OpenObject>,
     pub(crate) streams: Vec<(u32, Labels)>,
-    /// Whether wanted streams without rows in the range are among them: an index leaves these out.
+    /// Whether `streams` includes matching streams with no rows in the range. An index omits those.
     pub(crate) has_all: bool,
     pub(crate) held: Held,
 }
 
 impl Matched {
-    /// Steps that a look at each run of the streams takes at most: a run ends with its stream or with its block.
+    /// Upper bound on the steps needed to visit every run. Each run ends at the end of its stream or block.
     pub(crate) fn steps(&self) -> usize {
         self.streams.len() + self.open.footer.blocks.len()
     }
 }
 
-/// Which streams of an object are wanted.
+/// Selects streams from an object's stream table.
 pub(crate) type Choose = dyn Fn(&StreamTable) -> Vec<(u32, Labels)> + Send + Sync;
 
 /// What is known of an object's streams before it is opened.
 pub(crate) enum StreamChoice {
-    /// The streams, as an index told.
+    /// The streams found by an index.
     Known(Vec<(u32, Labels)>),
-    /// How to find them among all.
+    /// A function that selects them from the stream table.
     Among(Arc<Choose>),
 }
 
 impl IndexedTable {
-    /// Which objects are asked for and were found to be unreadable, by number.
+    /// For each object number, whether the object is queried and known to be unreadable.
     pub(crate) fn unreadable(&self) -> Vec<bool> {
         let is_unreadable = |object: &Option<Arc<DataObject>>| object.as_ref().is_some_and(|one| one.is_unreadable.load(Ordering::Relaxed));
         self.objects.iter().map(is_unreadable).collect()
@@ -72,8 +72,8 @@ impl IndexedTable {
 }
 
 impl Tables {
-    /// Looks up the tables of a tenant that may have entries in `range`, after memory answered. Indexes whose names are in `avoid` are left aside, and
-    /// those that do not answer; the store says why in the log.
+    /// Looks up the tenant's tables that may have entries in `range`. Call this after querying memory. Skips indexes named in `avoid` and
+    /// those that fail; the store logs the failures.
     pub(crate) async fn look_up(
         reader: &Reader,
         tenant: &TenantId,
@@ -128,11 +128,11 @@ async fn open_index(reader: &Reader, table: Arc<Table>, avoid: &HashSet<String>)
     (table, open)
 }
 
-/// What opening an object came to.
+/// The result of opening an object.
 pub(crate) enum Opened {
     Matched(Matched),
     NothingWanted,
-    /// Its entries are missing from the answer, which says so with this text.
+    /// The warning that the object's entries are missing.
     Unreadable(String),
 }
 
@@ -176,18 +176,18 @@ async fn open_one(reader: &Reader, object: Arc<DataObject>, wanted: StreamChoice
     Ok(if streams.is_empty() { Opened::NothingWanted } else { Opened::Matched(Matched { open, streams, has_all, held }) })
 }
 
-/// Memory of a label set, about.
+/// Approximate memory use of a label set.
 pub(crate) fn label_bytes(labels: &Labels) -> u64 {
     (labels.text_len() + 8 * labels.len() + 64) as u64
 }
 
-/// What an answer says of a part that could not be read.
+/// The warning for unreadable data.
 pub(crate) fn missing(error: &ReadError) -> String {
     format!("entries are missing from this answer: {}", chain(error))
 }
 
-/// Streams of an object that a selector wants, and that have one of the values wherever all streams have the name. Equality matchers go through the
-/// postings, the others look at what those leave.
+/// The streams of an object that match `selector`, and `label_values` for labels that every stream has. Equality matchers use the postings;
+/// the others filter the result.
 pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_values: &[(String, Vec<String>)]) -> Vec<(u32, Labels)> {
     let mut narrowed: Option<Vec<u32>> = None;
     for (name, value) in selector.equalities() {
@@ -213,7 +213,7 @@ pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_v
     labeled.filter(|(_, labels)| selector.matches(labels)).collect()
 }
 
-/// The members of ascending lists, ascending, each once.
+/// The sorted union of sorted lists.
 fn merged(lists: &[&[u32]]) -> Vec<u32> {
     let mut all = lists.concat();
     all.sort_unstable();

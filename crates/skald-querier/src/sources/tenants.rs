@@ -5,12 +5,12 @@ use skald_logql::exec::Selector;
 use skald_model::{Labels, TenantId};
 use std::borrow::Cow;
 
-/// Label by which the streams of several tenants are told apart.
+/// The label that identifies a stream's tenant in multi-tenant queries.
 pub(crate) const TENANT_LABEL: &str = "__tenant_id__";
-/// What a stream's own label of that name is called then.
+/// A stream's own `__tenant_id__` label is renamed to this.
 const ORIGINAL: &str = "original___tenant_id__";
 
-/// One of the tenants that a query asks for, and how its streams are seen.
+/// A query's view of one tenant's streams.
 #[derive(Debug, Clone)]
 pub(crate) struct View {
     tenant: TenantId,
@@ -19,7 +19,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// The tenants that a selector leaves in. Of several tenants, matchers on [`TENANT_LABEL`] choose, and are not asked of streams.
+    /// The tenants that match a selector. With several tenants, matchers on [`TENANT_LABEL`] select tenants instead of streams.
     pub(crate) fn of_all(tenants: &[TenantId], selector: &Selector) -> Vec<View> {
         if let [tenant] = tenants {
             return vec![View { tenant: tenant.clone(), selector: selector.clone(), is_named: false }];
@@ -38,7 +38,7 @@ impl View {
         &self.tenant
     }
 
-    /// What is asked of the tenant's streams.
+    /// The selector for this tenant's streams.
     pub(crate) fn selector(&self) -> &Selector {
         &self.selector
     }
@@ -50,11 +50,11 @@ impl View {
         }
         let renamed = labels.iter().map(|(name, value)| (if name == TENANT_LABEL { ORIGINAL } else { name }, value));
         let named = Labels::from_pairs(renamed.chain([(TENANT_LABEL, self.tenant.as_str())]));
-        // A stream that has both names keeps its own: nothing of it is lost but the tenant.
+        // A stream that already has both labels keeps them and does not get the tenant's name.
         named.map_or(Cow::Borrowed(labels), Cow::Owned)
     }
 
-    /// Labels of a stream as lists of series show them: there a stream's own label keeps its name and hides the tenant.
+    /// A stream's labels for series listings, where its own `__tenant_id__` is not renamed and hides the tenant.
     pub(crate) fn series_labels(&self, labels: &Labels) -> Labels {
         if labels.get(TENANT_LABEL).is_some() { labels.clone() } else { self.labels(labels).into_owned() }
     }

@@ -1,4 +1,4 @@
-//! What is evaluated at once: a chunk of memory, or a block with its runs.
+//! Units of evaluation: an in-memory chunk, or a block with its runs.
 
 use crate::sources::fetch::BlockRef;
 use crate::sources::{Place, RunSource, Sources};
@@ -26,7 +26,7 @@ pub(crate) struct UnitRun {
 }
 
 impl UnitRun {
-    /// Which of these rows of the block no earlier source has, counted from the first of them.
+    /// The block rows in `rows` that no earlier source has, relative to `rows.start`.
     pub(crate) fn selection(&self, rows: &Range<usize>) -> Selection {
         let Some(keep) = &self.keep else { return Selection::All };
         let first = rows.start - self.run.first_row as usize;
@@ -60,7 +60,7 @@ pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
     let mut blocks: BTreeMap<(usize, u32), Vec<UnitRun>> = BTreeMap::new();
     let mut units = Vec::new();
     for stream in &mut sources.streams {
-        // Where other sources have all rows of a run, its block need not even be read.
+        // A run that is entirely duplicates need not be read.
         let unrepeated = stream.runs.drain(..).filter(|run| run.keep.as_ref().is_none_or(|keep| !keep.is_empty()));
         for RunSource { order, place, keep, .. } in unrepeated {
             let labels = stream.labels.clone();

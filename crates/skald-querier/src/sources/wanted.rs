@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 
-/// What a query wants of the streams.
+/// A query's conditions on streams.
 pub(crate) trait Wanted: Send + Sync + 'static {
     fn selector(&self) -> &Selector;
     fn pipeline(&self) -> &Pipeline;
@@ -44,14 +44,14 @@ impl Wanted for RangeLeaf {
     }
 }
 
-/// A selector and what label filters demand of labels.
+/// A selector combined with the label filters' conditions on stream labels.
 pub(crate) struct MatchingWanted {
     pub(crate) view: View,
     pub(crate) wanted: Arc<dyn Wanted>,
 }
 
 impl MatchingWanted {
-    /// Values of which entries need one, where their stream has the label.
+    /// The allowed values per label, for streams that have the label.
     fn label_values(&self) -> Vec<(String, Vec<String>)> {
         let values = self.wanted.pipeline().label_values().filter(|(name, _)| *name != TENANT_LABEL);
         values.map(|(name, values)| (name.to_owned(), values)).collect()
@@ -70,7 +70,7 @@ impl MatchingWanted {
     }
 }
 
-/// The objects of a tenant that may have wanted streams: where an index knows them, only those that have.
+/// The tenant's objects that may have matching streams. Indexed objects are included only if they do.
 pub(crate) async fn objects(
     reader: &Reader,
     matcher: &Arc<MatchingWanted>,
@@ -110,11 +110,11 @@ pub(crate) async fn objects(
 /// Streams of the objects of a table, by number of the object in its index.
 type ByObject = Vec<Vec<(u32, Labels)>>;
 
-/// What indexes know of wanted streams.
+/// The matching streams found in indexes.
 struct Known {
     /// By number of the table.
     streams: Vec<ByObject>,
-    /// Numbers of the tables whose index did not answer.
+    /// Numbers of the tables whose index failed.
     silent: BTreeSet<usize>,
     held: Held,
 }
@@ -163,7 +163,7 @@ async fn known(
 }
 
 impl Known {
-    /// Takes in streams of a table by object, number and labels.
+    /// Adds a table's streams, given as object number, stream number and labels.
     fn add(&mut self, indexed: &IndexedTable, table: usize, mut wanted: Vec<(u32, u32, Labels)>) -> Result<(), QueryError> {
         wanted.retain(|(object, _, _)| indexed.objects[*object as usize].is_some());
         self.held.grow(wanted.iter().map(|(_, _, labels)| tables::label_bytes(labels)).sum())?;

@@ -42,7 +42,7 @@ fn query(random: &SeededRandom) -> String {
     pick(QUERIES).replace("LOG", &log).split("NAME").map(str::to_owned).reduce(|text, more| text + pick(NAMES) + &more).unwrap_or_default()
 }
 
-/// Two lines a second; a third of them has metadata, if there is a name for it.
+/// Two lines per second. If `metadata` is set, a third of them have metadata with that name.
 fn rows(lines: &[impl AsRef<[u8]>], metadata: Option<&str>) -> Rows {
     let mut rows = RowsBuilder::default();
     for (row, line) in lines.iter().enumerate() {
@@ -52,7 +52,7 @@ fn rows(lines: &[impl AsRef<[u8]>], metadata: Option<&str>) -> Rows {
     rows.finish()
 }
 
-/// The streams in an object, or without options in memory.
+/// Stores the streams in an object, or in memory if there are no options.
 fn world(streams: &[(Labels, Rows)], options: Option<WriterOptions>) -> World {
     let mut world = World::new(Config::default(), Limits { max_query_series: 100_000, ..Limits::default() });
     match options {
@@ -62,7 +62,7 @@ fn world(streams: &[(Labels, Rows)], options: Option<WriterOptions>) -> World {
     world
 }
 
-/// The data of the answer; an error's text stands in the place of the result.
+/// The response data, with the error message in place of the result on failure.
 async fn ask(world: &World, query: &str, direction: &str) -> Value {
     let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
     let uri = format!("/loki/api/v1/query_range?start=10&end=400&step=45&limit=30&direction={direction}&query={query}");
@@ -95,7 +95,7 @@ async fn answers_from_columns_from_text_and_from_memory_are_equal() {
     assert!(4 * with_results > asked, "{with_results} of {asked} queries found something");
 }
 
-/// Bytes of the lines that stages are given.
+/// Counts the line bytes passed to the stages.
 struct Given(LogCollector, usize);
 
 impl super::State for Given {

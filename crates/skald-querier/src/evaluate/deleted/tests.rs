@@ -39,7 +39,7 @@ fn delete(world: &World, owner: &TenantId, query: &str, start: i64, end: i64) {
     block_on(world.deletes.add(owner, query, Timestamp(start), Timestamp(end))).expect("accepted");
 }
 
-/// An hour is more than all of time here.
+/// One hour covers all of the test data.
 fn count(world: &World) -> f64 {
     match ask(world, &["t"], r#"sum(count_over_time({app=~".+"}[1h]))"#).data {
         AnswerData::Metric(MetricResult::Vector(samples)) => samples.iter().map(|sample| sample.value).sum(),

@@ -49,7 +49,7 @@ fn what_states_let_go_of_is_no_longer_held_and_what_is_too_much_fails() {
     assert!(matches!(resize(101), Err(QueryError::Budget(_))));
 }
 
-/// Says after the first rows that nobody waits any more.
+/// Cancels the work after the first rows.
 struct Abandoned(Work, usize);
 
 impl State for Abandoned {
@@ -98,7 +98,7 @@ fn slices_are_small_and_hold_every_row_once() {
     assert_eq!(part(&Selection::All, &(5..11)), Selection::All);
 }
 
-/// Bytes of lines that batches came with.
+/// Counts the line bytes in the batches it receives.
 struct Seen {
     bytes: usize,
     can_match: bool,

@@ -184,7 +184,7 @@ async fn a_query_that_needs_too_much_memory_fails_with_the_reason_and_others_go_
     assert!(metrics(&world).contains("querier_memory_bytes 0"));
 }
 
-/// Waits for something to become true, without a bound on how long that takes.
+/// Waits for a condition, with no timeout.
 async fn until(holds: impl Fn() -> bool) {
     while !holds() {
         tokio::task::yield_now().await;
@@ -218,7 +218,7 @@ async fn the_work_ends_when_the_client_leaves() {
         }
     };
     let running = send("%7Ba%3D%22b%22%7D").await;
-    // The only turn is taken by the first, so that the second waits.
+    // The first query takes the only slot, so the second one waits.
     until(|| metrics(&world).contains("querier_queue_seconds_count 1")).await;
     let waiting = send("%7Bc%3D%22d%22%7D").await;
     until(|| metrics(&world).contains(r#"querier_queue_length{tenant="t"} 1"#)).await;

@@ -1,4 +1,4 @@
-//! What the log says of requests.
+//! Tests of the query log.
 
 use super::*;
 use std::io::{self, Write};
@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 use tracing::Dispatch;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// A log that is kept.
+/// Captures log output.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
@@ -28,10 +28,11 @@ impl MakeWriter<'_> for Log {
     }
 }
 
-/// With a single subscriber in the process, `tracing` asks only the one of the thread that first comes to a place in the code, and remembers for all that it wants nothing.
+/// With only one subscriber in the process, `tracing` asks just the thread that first hits a callsite, and caches its lack of interest for
+/// all threads.
 static ANOTHER: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(tracing_subscriber::registry()));
 
-/// The one line that a request leaves.
+/// The single log line that a request produces.
 async fn line_of(world: &World, path: &str, parameters: &str) -> serde_json::Value {
     LazyLock::force(&ANOTHER);
     let log = Log::default();
@@ -49,7 +50,7 @@ async fn the_line_of_a_request_says_what_it_read_and_returned() {
     let all = r#"{app=~".+"}"#;
     let query = format!("query={}", escaped(all));
     let in_turn = [
-        // Its kind, lines read, bytes read, entries or the like in the answer.
+        // Endpoint, kind, lines read, bytes read, items returned.
         ("query_range", "log", 3, 64, 3),
         ("labels", "metadata", 0, 0, 2),
         ("label/app/values", "metadata", 0, 0, 2),

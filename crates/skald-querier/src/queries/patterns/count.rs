@@ -1,4 +1,4 @@
-//! The two readings of the lines: one that samples them, and one that counts each under a template.
+//! The two passes over the lines: one samples them, the other counts each line under a template.
 
 use super::sample::Sample;
 use super::templates::Templates;
@@ -11,16 +11,15 @@ use skald_model::{Level, Timestamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// Bytes that a count takes in a map, about.
+/// Approximate size of one count in the map.
 const COUNT_BYTES: usize = 24;
 
-/// Gives the lines that a query selects.
+/// Yields the lines that a query selects.
 struct Lines {
     plan: Arc<LogPlan>,
     scratch: Scratch,
 }
 
-/// A line that is selected.
 struct Line<'a> {
     row: usize,
     timestamp: Timestamp,
@@ -76,12 +75,12 @@ impl State for Sampling {
     }
 }
 
-/// What tells a line from all others, wherever a reading begins.
+/// A unique key for a line, independent of where reading starts.
 fn place(stream: u64, order: (u64, u64), line: &Line<'_>) -> [u64; 4] {
     [stream, line.timestamp.0 as u64, order.0, order.1 + line.row as u64]
 }
 
-/// Times as the counts have them.
+/// The time buckets that lines are counted in.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Buckets {
     /// Start of the first one, in nanoseconds.
@@ -91,7 +90,7 @@ pub(super) struct Buckets {
 }
 
 impl Buckets {
-    /// Buckets of `width` nanoseconds, at its multiples, from the one of `start` on.
+    /// Buckets aligned to multiples of `width` nanoseconds. The first one contains `start`.
     pub(super) fn new(start: Timestamp, width: i64) -> Self {
         Buckets { first: start.0.div_euclid(width).saturating_mul(width), width }
     }
@@ -114,22 +113,21 @@ pub(super) struct Counting {
     /// Lines by pattern and bucket.
     pub(super) counts: FxHashMap<(u32, u32), u64>,
     pub(super) missed: u64,
-    /// Some of these.
+    /// A sample of the missed lines.
     sample: Sample,
 }
 
 impl Counting {
-    /// With a sample of the lines that no template takes.
+    /// `sample` collects lines that match no template.
     pub(super) fn new(plan: Arc<LogPlan>, templates: Arc<Templates>, buckets: Buckets, sample: Sample) -> Self {
         Counting { lines: Lines::new(plan), templates, buckets, tokens: Tokens::default(), counts: FxHashMap::default(), missed: 0, sample }
     }
 
-    /// The lines sampled of those that no template takes.
+    /// Takes the sample of lines that matched no template.
     pub(super) fn take_sample(&mut self) -> Sample {
         std::mem::replace(&mut self.sample, Sample::new(0, 0))
     }
 
-    /// Adds what another one counted.
     pub(super) fn merge(&mut self, other: Counting) {
         other.counts.into_iter().for_each(|(key, count)| *self.counts.entry(key).or_default() += count);
         self.missed += other.missed;

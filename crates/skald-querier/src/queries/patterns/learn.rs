@@ -1,7 +1,8 @@
 //! Learns templates from sampled lines: a bounded tree of level, shape, and clusters of lines whose words are mostly equal.
 //!
-//! It follows Drain (He et al., "Drain: An Online Log Parsing Approach with Fixed Depth Tree", ICWS 2017), with what a sample at hand allows beyond
-//! a stream: frequent lines come first, whatever their order, and what varies is decided by looking at all lines of a cluster.
+//! Based on Drain (He et al., "Drain: An Online Log Parsing Approach with Fixed Depth Tree", ICWS 2017). Having the whole sample instead of
+//! a stream allows two changes: frequent lines are processed first regardless of input order, and variable parts are determined from all
+//! lines of a cluster.
 
 use super::line::{EVIDENCE, Line};
 use super::render::{Style, render};
@@ -13,17 +14,18 @@ use skald_logql::exec::LinePattern;
 use skald_model::Level;
 use std::collections::BTreeMap;
 
-/// Clusters of one level and shape.
+/// Maximum number of clusters per level and shape.
 const CLUSTERS_MAX: usize = 64;
-/// Templates that one sample gives.
+/// Maximum number of templates per sample.
 const TEMPLATES_MAX: usize = 1000;
-/// Words, in place of which one varies.
+/// Minimum number of distinct words at a position for it to become a variable.
 const LIST_MIN: usize = 8;
-/// Most alternatives of a word that are kept apart, and least lines of each; a twentieth of the cluster's at least, and together three quarters.
+/// Maximum number of alternatives of a word that get separate templates, and minimum lines for each. Each must also cover a twentieth of
+/// the cluster, and together three quarters.
 const ALTERNATIVES_MAX: usize = 3;
 const ALTERNATIVE_LINES_MIN: usize = 10;
 
-/// Templates of the sampled lines, those of most lines first. Depends on the lines alone, not on their order.
+/// Learns templates, most frequent first. The result does not depend on the order of the lines.
 pub(super) fn learn(sampled: &[Sampled]) -> Vec<Template> {
     let mut lines: Vec<(Level, Line<'_>)> = sampled.iter().map(|sampled| (sampled.level, cut(&sampled.line))).collect();
     lines.sort_by(|a, b| (a.0, a.1.bytes).cmp(&(b.0, b.1.bytes)));
@@ -36,7 +38,7 @@ pub(super) fn learn(sampled: &[Sampled]) -> Vec<Template> {
         let clusters = clusters(&lines).into_iter().flat_map(split_alternatives);
         templates.extend(clusters.map(|lines| template(level, shape, &lines)));
     }
-    // Stable: of equal weight the order of level, shape and line stays.
+    // A stable sort, so ties stay ordered by level, shape and line.
     templates.sort_by_key(|template| std::cmp::Reverse(template.weight));
     templates.truncate(TEMPLATES_MAX);
     templates
@@ -48,14 +50,14 @@ fn cut(line: &[u8]) -> Line<'_> {
     Line { bytes: line, tokens }
 }
 
-/// Lines that are one message but for what varies, and what their words have in common.
+/// Lines that are the same message apart from variable parts.
 struct Cluster<'a> {
-    /// By chunk: the word that all lines have.
+    /// For each chunk, the word that all lines share.
     words: Vec<Slot>,
     lines: Vec<&'a Line<'a>>,
 }
 
-/// What a cluster knows of a chunk.
+/// What a cluster's lines have at one chunk position.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Slot {
     /// All lines have this word.
@@ -86,7 +88,7 @@ fn clusters<'a>(lines: &[&'a Line<'a>]) -> Vec<Vec<&'a Line<'a>>> {
     merge_lists(clusters).into_iter().map(|cluster| cluster.lines).collect()
 }
 
-/// Merges clusters that differ in one word only, where there are many of them: names of users or hosts beside few other words.
+/// Merges large groups of clusters that differ in only one word, such as a user or host name in a short message.
 fn merge_lists<'a>(mut clusters: Vec<Cluster<'a>>) -> Vec<Cluster<'a>> {
     for at in 0..clusters.first().map_or(0, |cluster| cluster.words.len()) {
         let mut places: FxHashMap<Vec<Slot>, usize> = FxHashMap::default();
@@ -125,7 +127,7 @@ fn likeness(cluster: &[Slot], line: &[Slot]) -> Option<usize> {
     if words == 0 {
         return Some(1000);
     }
-    // Three of five.
+    // At least three in five must match.
     (equal * 5 >= words * 3).then(|| equal * 1000 / words)
 }
 
@@ -145,7 +147,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Splits a cluster where few words make up most of it, so that `Accepted` and `Failed` are two messages, and a hundred user names are one.
+/// Splits a cluster at a position where a few words dominate. `Accepted` and `Failed` become two messages; a hundred user names stay one.
 fn split_alternatives<'a>(lines: Vec<&'a Line<'a>>) -> Vec<Vec<&'a Line<'a>>> {
     for at in 0..lines[0].tokens.chunks.len() {
         let words = alternatives(&lines, at);
@@ -162,7 +164,7 @@ fn split_alternatives<'a>(lines: Vec<&'a Line<'a>>) -> Vec<Vec<&'a Line<'a>>> {
     vec![lines]
 }
 
-/// Hashes of the few words that stand at chunk `at` of most lines; none when it does not vary, or varies more.
+/// Hashes of the few words that dominate chunk `at`. Empty if the chunk is constant or varies too much.
 fn alternatives(lines: &[&Line<'_>], at: usize) -> Vec<u64> {
     let first = lines[0].chunk(at).hash;
     if lines.iter().all(|line| line.chunk(at).hash == first) {
@@ -191,7 +193,7 @@ fn template(level: Level, shape: u64, lines: &[&Line<'_>]) -> Template {
     Template { level, shape, literals, text: best.map(|(_, text)| text).unwrap_or_default(), weight: lines.len() }
 }
 
-/// Whether chunk `at` is part of the message.
+/// Whether chunk `at` is a constant part of the message.
 fn is_fixed(lines: &[&Line<'_>], at: usize) -> bool {
     let first = lines[0];
     let is_equal = || lines.iter().all(|line| line.chunk(at).hash == first.chunk(at).hash);
@@ -203,7 +205,7 @@ fn is_fixed(lines: &[&Line<'_>], at: usize) -> bool {
     }
 }
 
-/// Whether chunk `at` is the level that the line states: a template is of one level.
+/// Whether chunk `at` is the line's log level, which is constant within a template.
 fn is_level(line: &Line<'_>, at: usize) -> bool {
     let key = at.checked_sub(1).map(|at| line.chunk(at)).filter(|chunk| chunk.kind == Kind::Key);
     key.is_some_and(|key| [&b"level"[..], b"lvl", b"severity"].iter().any(|name| key.of(line.bytes).eq_ignore_ascii_case(name)))

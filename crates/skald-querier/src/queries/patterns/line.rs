@@ -1,9 +1,9 @@
 use super::tokens::{Chunk, Kind, Tokens};
 
-/// Lines that a cluster needs before a value that never changed counts as fixed, or a beginning that all values share.
+/// Minimum number of lines in a cluster before an unchanging value or a common prefix counts as fixed.
 pub(super) const EVIDENCE: usize = 8;
 
-/// A sampled line, cut.
+/// A sampled line and its tokens.
 pub(super) struct Line<'a> {
     pub(super) bytes: &'a [u8],
     pub(super) tokens: Tokens,
@@ -14,7 +14,6 @@ impl Line<'_> {
         &self.tokens.chunks[at]
     }
 
-    /// What chunk `at` is.
     pub(super) fn kind(&self, at: usize) -> Kind {
         self.chunk(at).kind
     }
@@ -24,7 +23,7 @@ impl Line<'_> {
         self.chunk(at).of(self.bytes)
     }
 
-    /// What stands before chunk `at`.
+    /// The separator before chunk `at`.
     pub(super) fn gap(&self, at: usize) -> &[u8] {
         self.tokens.gap(self.bytes, at)
     }

@@ -1,4 +1,4 @@
-//! Log patterns: what the messages look like, and how many there were when. Nothing is stored for them at push time.
+//! Log patterns: message templates and their counts over time. Nothing is stored for them at push time.
 //!
 //! 1. **Sample** up to 32,768 lines from evenly spaced blocks. The choice does not depend on how the work is split.
 //! 2. **Tokenise** (`tokens`). Separators and keys are a line's *shape*. Lines of different shape or level never share a pattern.
@@ -41,56 +41,55 @@ use templates::{Template, Templates};
 /// Lines that templates are learned from.
 const SAMPLE_LINES: usize = 1 << 15;
 const SAMPLE_MEMORY: usize = 8 << 20;
-/// Raw bytes of rows that are read for the sample; then again as many, so that it has lines of all streams.
+/// Raw row bytes read for the sample. Up to the same amount again is read to cover the remaining streams.
 const SAMPLE_BYTES: u64 = 24 << 20;
-/// Lines below which a sample of a part is not enough: a filter passes few, so all are read for it.
+/// If a partial read yields fewer lines than this, the filter is selective and everything is read for the sample.
 const SAMPLE_LINES_MIN: usize = 1 << 12;
-/// Lines, of those that no template takes, from which more templates are learned.
+/// Number of unmatched lines sampled for learning more templates.
 const MISSED_LINES: usize = 1 << 13;
 const MISSED_MEMORY: usize = 2 << 20;
-/// It is worth to learn again for more than one of so many lines.
+/// Another round is worthwhile if it would match more than one in this many lines.
 const GAIN_SHARE: u64 = 100;
-/// How often templates are learned at most.
+/// Maximum number of learning rounds.
 const ROUNDS_MAX: usize = 2;
-/// Patterns of fewer lines are left out.
+/// Patterns with fewer lines are omitted.
 const LINES_MIN: u64 = 30;
-/// Patterns of an answer.
+/// Maximum number of patterns in a response.
 const PATTERNS_MAX: usize = 300;
-/// Least width of a bucket.
+/// Minimum bucket width.
 const STEP_MIN: Duration = Duration::from_secs(10);
 
-/// A request for patterns, its parameters read.
+/// A parsed patterns request.
 #[derive(Debug, Clone)]
 pub struct PatternsRequest {
-    /// LogQL of a log query.
+    /// A LogQL log query.
     pub text: String,
-    /// First instant.
+    /// Inclusive.
     pub start: Timestamp,
-    /// First instant after.
+    /// Exclusive.
     pub end: Timestamp,
-    /// Width of the buckets; at least ten seconds are taken, and whole seconds.
+    /// Bucket width. Rounded up to whole seconds, and to at least ten.
     pub step: Duration,
 }
 
 #[derive(Debug, Default)]
 pub struct Patterns {
-    /// Those of most lines, the most frequent first.
+    /// The top patterns, most frequent first.
     pub patterns: Vec<Pattern>,
-    /// Lines of none of them.
+    /// Number of lines not covered by `patterns`.
     pub rest: u64,
-    /// What is missing from it, if anything.
+    /// Describes any missing data.
     pub warnings: Vec<String>,
 }
 
 /// Lines of one level that a pattern matches.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Pattern {
-    /// The text, `<_>` where lines differ; matches all of its lines behind `|>`.
+    /// The pattern, with `<_>` for variable parts. As a `|>` filter it matches all of its lines.
     pub text: String,
-    /// The level of its lines.
     pub level: Level,
     pub lines: u64,
-    /// Start of each bucket with lines, in seconds, and their number.
+    /// Start time in seconds and line count of each non-empty bucket.
     pub samples: Vec<(i64, u64)>,
 }
 
@@ -98,7 +97,7 @@ impl Querier {
     /// The patterns of the lines that a query selects.
     ///
     /// # Errors
-    /// When the query is wrong or a limit is passed, or what it needs does not answer.
+    /// If the query is invalid, exceeds a limit, or a dependency is unavailable.
     pub async fn patterns(&self, caller: &Caller, request: PatternsRequest) -> Result<Patterns, QueryError> {
         let limits = caller.limits();
         caller.work().record().asked("patterns", &request.text, (request.start, request.end), Some(request.step));
@@ -143,7 +142,7 @@ impl Querier {
             if rounds.len() == ROUNDS_MAX || missed < LINES_MIN {
                 return Ok(answer);
             }
-            // What the first sample had no line of may be much of the whole: then its own sample is learned from, once.
+            // The first sample may have missed common messages. If so, learn once more from the unmatched lines.
             let sampled = sample.len() as u64;
             let more = self.learn(caller, sample).await?;
             if !answer.would_gain(more.iter().map(|template| template.weight as u64 * missed / sampled.max(1))) {
@@ -153,7 +152,7 @@ impl Querier {
         }
     }
 
-    /// Lines of a part of `units` that is chosen by their order and streams; of all of them, when the part has too few.
+    /// Samples a subset of `units`, chosen by position and stream. Falls back to all units if that yields too few lines.
     async fn sample(&self, caller: &Caller, plan: &Arc<LogPlan>, units: &[Unit], read: &mut Read) -> Result<Sample, QueryError> {
         let chosen = choose(units);
         let part =
@@ -196,7 +195,7 @@ impl Querier {
     }
 }
 
-/// What was read for an answer: lines that are read twice count twice.
+/// Stats and warnings of all passes. Lines that are read twice count twice.
 #[derive(Default)]
 struct Read {
     warnings: BTreeSet<String>,
@@ -211,7 +210,7 @@ impl Read {
 }
 
 impl Patterns {
-    /// Whether patterns of about so many lines, now in the rest, would add much to the answer.
+    /// Whether new patterns with these estimated line counts would noticeably improve the result.
     fn would_gain(&self, lines: impl Iterator<Item = u64>) -> bool {
         let counted: u64 = self.patterns.iter().map(|pattern| pattern.lines).sum();
         let least = self.patterns.get(PATTERNS_MAX - 1).map_or(LINES_MIN, |last| last.lines + 1);
@@ -231,7 +230,7 @@ fn whole_seconds(step: Duration) -> i64 {
     i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1_000_000_000)
 }
 
-/// Units for a sample: evenly spaced, and others with a stream that those have not, each within [`SAMPLE_BYTES`].
+/// Chooses units to sample: evenly spaced ones, then ones with streams not yet covered. Each set is limited by [`SAMPLE_BYTES`].
 fn choose(units: &[Unit]) -> Vec<bool> {
     let total: u64 = units.iter().map(Unit::raw_bytes).sum();
     let every = total.div_ceil(SAMPLE_BYTES).max(1) as usize;

@@ -1,35 +1,34 @@
-//! Writes a template as a pattern: what is fixed as it is, what varies as `<_>`.
+//! Renders a template as a pattern: fixed parts verbatim, variable parts as `<_>`.
 
 use super::line::{EVIDENCE, Line};
 use super::tokens::Kind;
 
-/// Stands for what varies.
 const VARIABLE: &str = "<_>";
 
-/// A part of a pattern under way.
+/// A piece of a pattern being built.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Part {
     Text(Vec<u8>),
-    /// Something that varies; whether it is a number, or a name with one.
+    /// A variable part. `number` is true for a number or a name that contains one.
     Variable {
         number: bool,
     },
-    /// Blanks, not always equally many.
+    /// Whitespace of varying length.
     Blanks,
 }
 
-/// How much of what varies is written as one.
+/// How variable parts are combined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
     /// Numbers that belong together are one variable part.
     Joined,
     /// Each chunk is a variable part of its own.
     Apart,
-    /// As `Apart`, and chunks vary as a whole, whatever they begin or end with.
+    /// Like `Apart`, but without keeping common prefixes and suffixes.
     Plain,
 }
 
-/// The pattern of `lines`, which have one shape; `fixed` says of each chunk whether it is part of the message.
+/// Renders the pattern for `lines`, which all have the same shape. `fixed` marks the constant chunks.
 pub(super) fn render(lines: &[&Line<'_>], fixed: &[bool], style: Style) -> String {
     let first = lines[0];
     let mut parts = Vec::new();
@@ -60,7 +59,7 @@ pub(super) fn render(lines: &[&Line<'_>], fixed: &[bool], style: Style) -> Strin
     to_text(if style == Style::Joined { join_numbers(parts) } else { parts })
 }
 
-/// What stands before chunk `at`: as it is where all lines agree, else its blanks vary.
+/// Appends the separator before chunk `at`: verbatim if all lines agree, otherwise with variable whitespace.
 fn push_gap(parts: &mut Vec<Part>, lines: &[&Line<'_>], at: usize) {
     let gap = lines[0].gap(at);
     if lines.iter().all(|line| line.gap(at) == gap) {
@@ -73,7 +72,7 @@ fn push_gap(parts: &mut Vec<Part>, lines: &[&Line<'_>], at: usize) {
     }
 }
 
-/// Beginning and end that all values of chunk `at` share, up to punctuation: `blk_` of `blk_1`, `blk_23`.
+/// The common prefix and suffix of all values of chunk `at`, cut at punctuation: `blk_` for `blk_1` and `blk_23`.
 fn shared_ends<'a>(lines: &[&'a Line<'a>], at: usize) -> (&'a [u8], &'a [u8]) {
     let first = lines[0].text(at);
     let (mut before, mut behind, mut shortest) = (first.len(), first.len(), first.len());
@@ -87,7 +86,7 @@ fn shared_ends<'a>(lines: &[&'a Line<'a>], at: usize) -> (&'a [u8], &'a [u8]) {
         return (&[], &[]);
     }
     let is_mark = |at: &usize| first[*at].is_ascii_punctuation();
-    // One byte at least varies.
+    // Leave at least one byte for the variable part.
     let end = (0..before.min(shortest - 1)).rev().filter(is_mark).map(|at| at + 1).find(|end| is_nameable(&first[..*end])).unwrap_or(0);
     let start = (first.len() - behind..first.len()).filter(is_mark).find(|start| is_nameable(&first[*start..])).unwrap_or(first.len());
     let (mut before, mut behind) = (&first[..end], &first[start..]);
@@ -103,7 +102,7 @@ fn shared_ends<'a>(lines: &[&'a Line<'a>], at: usize) -> (&'a [u8], &'a [u8]) {
     (before, behind)
 }
 
-/// Whether digits stand only behind letters, as in `v1`: other digits, and those of hexadecimal numbers, are part of what varies.
+/// Whether digits only follow letters, as in `v1`. Other digits, and hexadecimal numbers, belong to the variable part.
 fn is_nameable(bytes: &[u8]) -> bool {
     let varies = |word: &[u8]| {
         let hexadecimal = word.iter().all(u8::is_ascii_hexdigit) && word.iter().any(u8::is_ascii_digit);
@@ -112,7 +111,7 @@ fn is_nameable(bytes: &[u8]) -> bool {
     bytes.is_ascii() && !bytes.split(|byte| !byte.is_ascii_alphanumeric()).any(varies)
 }
 
-/// Joins texts, and blanks that vary with their neighbours; no two variable parts stand side by side after it.
+/// Joins adjacent text and folds variable whitespace into its neighbours. The result has no adjacent variable parts.
 fn settle(parts: Vec<Part>) -> Vec<Part> {
     let mut settled: Vec<Part> = Vec::new();
     let mut parts = parts.into_iter().filter(|part| !matches!(part, Part::Text(text) if text.is_empty())).peekable();
@@ -136,8 +135,8 @@ fn settle(parts: Vec<Part>) -> Vec<Part> {
     settled
 }
 
-/// Makes one variable part of numbers that belong together: those with a single mark between, and dates: two or more at the start or in brackets, three or
-/// more elsewhere, with blanks or commas between.
+/// Joins related numbers into one variable part: those separated by a single punctuation mark, and dates. A date is a series of numbers
+/// separated by spaces or commas: two or more at the start or in brackets, three or more elsewhere.
 fn join_numbers(parts: Vec<Part>) -> Vec<Part> {
     let is_number = |part: &Part| *part == Part::Variable { number: true };
     let is_mark = |text: &[u8]| text.len() == 1 && b",:.-/".contains(&text[0]);

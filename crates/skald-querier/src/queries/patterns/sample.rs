@@ -1,40 +1,38 @@
-//! A bounded sample of lines that depends on which lines there were, not on the order they came in.
+//! A bounded sample of lines that does not depend on their arrival order.
 
 use super::tokens::BYTES_MAX;
 use skald_model::Level;
 use std::collections::BinaryHeap;
 
-/// A line of a sample.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Sampled {
-    /// Where the line stands among all, by chance.
+    /// Pseudo-random sort key.
     rank: u64,
     pub(super) level: Level,
-    /// As much of the line as is looked at, and a byte more if there is more.
+    /// The part of the line that is tokenised, plus one byte if the line is longer.
     pub(super) line: Box<[u8]>,
 }
 
-/// The lines of lowest rank, so many as its bounds allow.
+/// Keeps the lowest-ranked lines that fit within its limits.
 ///
-/// Which lines stay does not depend on the order: one that goes stands behind lines that fill the sample, and there will not be fewer of these.
+/// The result is independent of order: a line is evicted only if lower-ranked lines fill the sample, and more input cannot undo that.
 #[derive(Debug)]
 pub(super) struct Sample {
     lines_max: usize,
     bytes_max: usize,
-    /// The one of highest rank on top.
+    /// Max-heap by rank.
     kept: BinaryHeap<Sampled>,
     held_bytes: usize,
-    /// The lowest rank of a line that had to go; nothing behind it can stay.
+    /// The lowest rank evicted so far. Lines at or above it are rejected.
     full_from: u64,
 }
 
 impl Sample {
-    /// Of at most `lines_max` lines, which take `bytes_max` of memory.
     pub(super) fn new(lines_max: usize, bytes_max: usize) -> Self {
         Sample { lines_max, bytes_max, kept: BinaryHeap::new(), held_bytes: 0, full_from: u64::MAX }
     }
 
-    /// Takes a line, if its rank is low enough. `place` tells lines apart.
+    /// Adds a line if its rank is low enough. `place` identifies the line.
     #[inline]
     pub(super) fn offer(&mut self, place: [u64; 4], level: Level, line: &[u8]) {
         let rank = place.into_iter().fold(0, |hash, part| scramble(hash ^ part));
@@ -72,7 +70,7 @@ impl Sample {
         self.kept.len()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub(super) fn heap_bytes(&self) -> usize {
         self.held_bytes
     }

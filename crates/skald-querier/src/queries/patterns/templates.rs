@@ -1,4 +1,4 @@
-//! Finished templates, and which of them a line belongs to.
+//! Matches lines against learned templates.
 
 use super::tokens::Tokens;
 use rustc_hash::FxHashMap;
@@ -10,9 +10,9 @@ use skald_model::Level;
 pub(super) struct Template {
     pub(super) level: Level,
     pub(super) shape: u64,
-    /// Place and hash of the chunks that do not vary.
+    /// Index and hash of each fixed chunk.
     pub(super) literals: Vec<(u32, u64)>,
-    /// As users see it, and use it behind `|>`.
+    /// The pattern as shown to users, usable in a `|>` filter.
     pub(super) text: String,
     /// Number of the sampled lines that it was learned from.
     pub(super) weight: usize,
@@ -33,7 +33,7 @@ struct Candidate {
 }
 
 impl Templates {
-    /// The templates of each round; those of an earlier one are asked first. In a round the most particular ones come first.
+    /// Templates from earlier rounds are tried first. Within a round, the most specific come first.
     pub(super) fn new(rounds: &[Vec<Template>]) -> Self {
         let mut all = Templates::default();
         let mut by_text: FxHashMap<(Level, &str), u32> = FxHashMap::default();
@@ -41,7 +41,7 @@ impl Templates {
             let mut round: Vec<&Template> = round.iter().collect();
             round.sort_by_key(|template| std::cmp::Reverse(template.literals.len()));
             for Template { level, shape, literals, text, .. } in round {
-                // A text that does not read back as a pattern counts nothing.
+                // Skip templates whose text does not parse as a pattern.
                 let Ok(matcher) = LinePattern::parse(text) else { continue };
                 let next = all.patterns.len() as u32;
                 let pattern = *by_text.entry((*level, text)).or_insert(next);
@@ -54,8 +54,8 @@ impl Templates {
         all
     }
 
-    /// Number of the pattern that `line` is counted under: the first of its level and shape whose fixed chunks it has and which matches it as a
-    /// line filter. `tokens` must be of this line.
+    /// The number of the pattern that `line` counts under: the first with its level and shape whose fixed chunks and line filter both
+    /// match. `tokens` must come from `line`.
     pub(super) fn classify(&self, level: Level, line: &[u8], tokens: &Tokens) -> Option<u32> {
         let has = |literals: &[(u32, u64)]| {
             literals.iter().all(|(at, hash)| tokens.chunks.get(*at as usize).is_some_and(|chunk| chunk.hash == *hash))

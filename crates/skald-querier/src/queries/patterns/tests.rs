@@ -36,7 +36,7 @@ fn counts(lines: &[(Level, Vec<u8>)]) -> (Counts, usize) {
     (counts, missed)
 }
 
-/// Twelve lines for each text, in which `#` is another number each time and `@` another word; and the patterns that come of them.
+/// Checks the patterns learned from twelve lines per text, with a different number for `#` and word for `@` in each.
 #[track_caller]
 fn check(texts: &[&str], want: &[&str]) {
     let words: Vec<String> = ('a'..='l').map(|c| format!("{c}{c}o")).collect();
@@ -78,7 +78,7 @@ fn few_words_are_messages_of_their_own_and_many_vary() {
 
 #[test]
 fn a_pattern_survives_what_the_filter_cannot_tell_apart() {
-    // Were the date one variable part, the blank behind it would be found inside.
+    // If the date were one variable part, the space after it would match inside it.
     check(&["from # at Fri Jun # 2005 "], &["from <_> at <_>"]);
     check(&["# # # end # # # end"], &["<_> end <_> end"]);
     check(&["a <x> b <_> c #"], &["a <<_>> b <<_>> c <_>"]);
@@ -97,7 +97,7 @@ fn an_empty_line_has_no_pattern() {
     assert_eq!(counts(&[(Level::Info, Vec::new())]), (Counts::new(), 1));
 }
 
-/// Lines made of what gives trouble: blanks, quotes, captures, numbers, bytes that are no text.
+/// Lines built from awkward pieces: whitespace, quotes, captures, numbers and invalid UTF-8.
 fn lines() -> impl Strategy<Value = Vec<(Level, Vec<u8>)>> {
     let piece = prop::sample::select(vec![
         &b" "[..],

@@ -1,24 +1,24 @@
-//! Cuts a line into chunks: words, values, numbers, and what stands between them.
+//! Splits a line into chunks (words, values, numbers) and the gaps between them.
 
 use rustc_hash::FxHasher;
 use std::hash::Hasher;
 
-/// Bytes of a line that are looked at; what follows is one variable part.
+/// Maximum bytes tokenised per line. The rest becomes one variable part.
 pub(super) const BYTES_MAX: usize = 2048;
-/// Chunks of a line that are looked at; what follows is one variable part.
+/// Maximum chunks per line. The rest becomes one variable part.
 const CHUNKS_MAX: usize = 128;
 
 const LETTER: u8 = 1;
 const DIGIT: u8 = 2;
-/// Punctuation that may stand inside a chunk.
+/// Punctuation allowed inside a chunk.
 const INNER: u8 = 4;
 /// Not ASCII; counts as a letter too.
 const WIDE: u8 = 8;
 
-/// Bits of each byte; 0 ends a chunk.
+/// Class bits for each byte value; 0 ends a chunk.
 static CLASS: [u8; 256] = classes();
 
-/// Keys whose value is a message: its words tell lines apart even where it is a single one.
+/// Keys whose value is the log message. Even a one-word value distinguishes patterns.
 const MESSAGE_KEYS: [&[u8]; 7] = [b"msg", b"message", b"log", b"event", b"content", b"_msg", b"msg_"];
 
 const MONTHS: [&[u8]; 12] = [b"Jan", b"Feb", b"Mar", b"Apr", b"May", b"Jun", b"Jul", b"Aug", b"Sep", b"Oct", b"Nov", b"Dec"];
@@ -40,18 +40,18 @@ const fn classes() -> [u8; 256] {
     table
 }
 
-/// What a chunk is to those who learn.
+/// A chunk's role in learning templates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Stands before `=`, or is the name of a JSON member: part of the shape.
+    /// Precedes `=` or is a JSON key. Part of the shape.
     Key,
     /// Text without digits: tells messages apart.
     Word,
-    /// The only word between quotes or behind a key, or a path: may vary within one message.
+    /// A path, or a single word in quotes or after a key. May vary within one message.
     Value,
-    /// Letters and digits: as a value.
+    /// Letters and digits. Treated like a value.
     Mixed,
-    /// Only punctuation: as a value.
+    /// Only punctuation. Treated like a value.
     Mark,
     /// Number, time, address, identifier: always varies.
     Number,
@@ -63,22 +63,22 @@ pub(super) struct Chunk {
     pub(super) start: u32,
     pub(super) end: u32,
     pub(super) kind: Kind,
-    /// Of its bytes; 0 for numbers.
+    /// Hash of the chunk's bytes; 0 for numbers.
     pub(super) hash: u64,
 }
 
-/// The chunks of a line. Used again for the next line.
+/// The chunks of a line. Reused from line to line.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tokens {
     pub(super) chunks: Vec<Chunk>,
-    /// Of everything between the chunks, and of the keys; blanks count once, however many there are. Lines of one shape have as many chunks.
+    /// Hash of the gaps and keys, with runs of whitespace collapsed. Lines with the same shape have the same number of chunks.
     pub(super) shape: u64,
-    /// Where the part begins that was not looked at, if there is one.
+    /// Offset of the untokenised remainder, if any.
     pub(super) tail: Option<u32>,
 }
 
 impl Tokens {
-    /// Cuts `line`.
+    /// Tokenises `line`.
     pub(super) fn read(&mut self, line: &[u8]) {
         self.chunks.clear();
         self.tail = None;
@@ -93,7 +93,7 @@ impl Tokens {
                 break;
             }
             if end == start {
-                // Only punctuation that belongs to the gap; look for a chunk behind it.
+                // This punctuation belongs to the gap; look for a chunk after it.
                 match next_start(line, reach, seen) {
                     Some(_) => {
                         shape.gap(&line[gap_from..reach]);
@@ -117,7 +117,7 @@ impl Tokens {
         self.shape = shape.finish(self.tail.is_some());
     }
 
-    /// What stands before chunk `at`, or behind the last one.
+    /// The separator before chunk `at`, or after the last chunk.
     pub(super) fn gap<'a>(&self, line: &'a [u8], at: usize) -> &'a [u8] {
         let start = if at == 0 { 0 } else { self.chunks[at - 1].end as usize };
         let end = self.chunks.get(at).map_or(self.tail.map_or(line.len(), |tail| tail as usize), |chunk| chunk.start as usize);
@@ -131,7 +131,7 @@ impl Chunk {
     }
 }
 
-/// Hash of what does not vary.
+/// Hash of a line's gaps and keys.
 struct Shape(u64);
 
 impl Shape {
@@ -177,7 +177,7 @@ fn next_start(line: &[u8], from: usize, seen: usize) -> Option<usize> {
     line[from..seen].iter().position(begins).map(|at| from + at)
 }
 
-/// Where the chunk that begins at `start` ends, and the bits of all its bytes.
+/// Returns the end of the chunk at `start` and the union of its bytes' class bits.
 #[inline]
 fn chunk_end(line: &[u8], start: usize, seen: usize) -> (usize, u8) {
     let (mut at, mut bits) = (start, 0);
@@ -200,7 +200,7 @@ fn chunk_end(line: &[u8], start: usize, seen: usize) -> (usize, u8) {
     }
 }
 
-/// Whether a byte that ends chunks does not end this one: a comma between digits, or what separates the parts of a path's query.
+/// Whether the chunk continues past a delimiter: a comma between digits, or a separator in a path's query string.
 fn goes_on(line: &[u8], start: usize, at: usize) -> bool {
     let digit = |at: usize| line.get(at).is_some_and(u8::is_ascii_digit);
     match line[at] {
@@ -256,7 +256,7 @@ fn is_quote(byte: u8) -> bool {
     matches!(byte, b'"' | b'\'' | b'`')
 }
 
-/// Whether a chunk with digits varies by its form: it begins with a digit, or holds a long hexadecimal number.
+/// Whether a chunk with digits looks variable: it starts with a digit or contains a long hexadecimal number.
 fn is_number(chunk: &[u8], bits: u8) -> bool {
     let first = chunk.iter().find(|byte| byte.is_ascii_alphanumeric() || **byte >= 0x80);
     if bits & LETTER == 0 || first.is_some_and(u8::is_ascii_digit) {
@@ -276,12 +276,12 @@ fn is_key(line: &[u8], first: u8, end: usize, previous: Option<u8>, next: Option
     begins && (assigned || member())
 }
 
-/// Whether nothing but the signs of an assignment stands between a key and a value.
+/// Whether the gap between a key and a value contains only assignment punctuation.
 fn is_assignment(gap: &[u8]) -> bool {
     gap.iter().all(|byte| matches!(byte, b'=' | b':' | b'"' | b'\'' | b'`' | b' ')) && !gap.starts_with(b" ")
 }
 
-/// Whether the name of a month or a day of the week stands where a date has one.
+/// Whether the chunk is a month or weekday name within a date.
 fn is_date_word(line: &[u8], chunk: &[u8], end: usize) -> bool {
     if chunk.len() != 3 {
         return false;

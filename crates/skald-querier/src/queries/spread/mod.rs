@@ -1,7 +1,7 @@
-//! Metric queries over several queriers.
+//! Distributes metric queries over several queriers.
 //!
-//! The querier that is asked decides which rows count. Each object of which much is to be read goes to the querier that has the highest weight for its
-//! name, so every cache holds a share of the store. Whatever another querier does not count, for any reason, is counted here.
+//! The querier that receives the query decides which rows count. Each object with enough data to read is assigned to the querier with the
+//! highest weight for its name, so each cache holds a share of the store. Anything a peer fails to evaluate is evaluated locally.
 
 mod serve;
 
@@ -23,26 +23,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// Fragments that one query has under way to one querier: one is counted while the next travels.
+/// Maximum in-flight fragments per query and peer: one is evaluated while the next is in transit.
 pub(crate) const FRAGMENTS_AT_ONCE: usize = 2;
 
-/// A querier that is alive.
+/// A live querier.
 #[derive(Clone)]
 pub struct Peer {
     /// The same in every process.
     pub name: String,
-    /// `None` for this one.
+    /// `None` for the local querier.
     pub counter: Option<Arc<dyn FragmentCounter>>,
 }
 
 /// Lists all queriers.
 pub type Peers = Arc<dyn Fn() -> Vec<Peer> + Send + Sync>;
 
-/// The reading of one leaf.
+/// The distributed evaluation of one leaf.
 pub(crate) struct Spread<'a> {
     pub(crate) querier: &'a Querier,
     pub(crate) caller: &'a Caller,
-    /// The query and the number of the leaf in it; without them everything is read here.
+    /// The query and the leaf's index in it. If `None`, everything is read locally.
     pub(crate) origin: Option<(&'a FragmentQuery, u32)>,
     pub(crate) counting: &'a Arc<Counting>,
 }
@@ -50,22 +50,22 @@ pub(crate) struct Spread<'a> {
 /// All units of one object.
 type Share = (Arc<DataObject>, Vec<Unit>);
 
-/// What came of the shares of another querier.
+/// The result of a peer's shares.
 struct Returned {
     state: MetricState,
     stats: QueryStats,
     held: Held,
-    /// Those that it did not count.
+    /// The units that the peer did not evaluate.
     left: Vec<Unit>,
 }
 
 impl Spread<'_> {
-    /// Reads `units`; the states of no part.
+    /// Reads `units` and returns the states that belong to no part.
     pub(crate) async fn read(&self, units: Vec<Unit>, reading: Reading) -> Result<(Vec<MetricState>, Outcome), QueryError> {
         let reader = self.querier.reader(self.caller);
         let (units, outcome) = reader.skip(units, &reading).await?;
         let peers = self.querier.peers();
-        // A profile is to see every stage.
+        // Profiled queries run locally so that the profile covers every stage.
         let Some(origin) = self.origin.filter(|_| peers.len() > 1 && reader.work.profiler().is_none()) else {
             return reader.read(units, reading, self.counting.clone(), outcome).await;
         };
@@ -87,7 +87,7 @@ impl Spread<'_> {
         Ok((states, outcome))
     }
 
-    /// The units that stay here, and the shares of each peer.
+    /// Splits `units` into local ones and each peer's shares.
     fn share_out(&self, units: Vec<Unit>, peers: &[Peer]) -> (Vec<Unit>, Vec<Vec<Share>>) {
         let least = self.querier.config().querier.fragment_min_size.0;
         let (mut own, mut by_object) = (Vec::new(), BTreeMap::<u64, Share>::new());
@@ -110,7 +110,7 @@ impl Spread<'_> {
         (own, shares)
     }
 
-    /// Has another querier count its shares, up to the first that fails.
+    /// Sends a peer its shares, stopping at the first failure.
     async fn ask(
         &self,
         name: &str,
@@ -122,7 +122,7 @@ impl Spread<'_> {
         let state = MetricState(LeafState::new(self.counting.leaf().clone()));
         let (mut all, mut done) =
             (Returned { state, stats: QueryStats::default(), held: work.budget().hold_nothing(), left: Vec::new() }, 0);
-        // Half of the time is left for counting here after all.
+        // Reserve half of the time for falling back to local evaluation.
         let calls = stream::iter(0..shares.len())
             .map(|at| counter.count(self.fragment(origin, &shares[at]), work.time_left().map(|left| left / 2)));
         let mut answers = calls.buffered(FRAGMENTS_AT_ONCE);
@@ -171,7 +171,7 @@ impl Spread<'_> {
 }
 
 impl Returned {
-    /// False, with nothing added, where the state cannot be read.
+    /// Returns false and adds nothing if the state cannot be decoded.
     fn add(&mut self, counting: &Counting, part: Option<usize>, counted: &CountedFragment) -> Result<bool, QueryError> {
         let empty = serve::empty_state(counting.leaf(), part.map(|part| counting.times_of(part)));
         let Some(state) = empty.and_then(|empty| empty.with_encoded(&counted.state)) else { return Ok(false) };

@@ -21,7 +21,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 #[async_trait::async_trait]
 impl FragmentCounter for Querier {
-    /// It takes no turn in the queue of queries: two queriers whose queries wait for each other's fragments would stand still.
+    /// Bypasses the query queue. Otherwise two queriers waiting for each other's fragments could deadlock.
     async fn count(&self, fragment: Fragment, time_left: Option<Duration>) -> Result<CountedFragment, FragmentError> {
         let _place = self.fragment_places().try_acquire().map_err(|_| FragmentError("too many fragments are being counted".into()))?;
         let name = fragment.object.parse().ok().filter(|name: &ObjectName| fragment.tenants.contains(&name.table.tenant));
@@ -75,7 +75,7 @@ pub(super) fn empty_state(leaf: &Arc<RangeLeaf>, around: Option<(Timestamp, Time
     around.map_or_else(|| Some(LeafState::new(leaf.clone())), |(min, max)| LeafState::of_part(leaf.clone(), min, max))
 }
 
-/// Of runs of one block.
+/// All `runs` must be in the same block.
 fn unit(open: &Arc<OpenObject>, runs: &[FragmentRun]) -> Option<Unit> {
     let block = open.footer.blocks.get(runs[0].block as usize)?;
     let run = |run: &FragmentRun| {

@@ -39,7 +39,7 @@ fn beside(world: &World, other: impl FragmentCounter) -> Querier {
     world.querier.with_peers(Arc::new(move || peers.clone()))
 }
 
-/// To all queries, as ranges and at an instant, and once more so that cached states are used.
+/// Runs every query as a range and an instant query, and again so that cached states are used.
 fn answers(querier: &Querier) -> Vec<String> {
     let ask = |text: &str, step| {
         let (start, end) = (Timestamp::from_secs(60), Timestamp::from_secs(240));
@@ -70,7 +70,7 @@ fn little_work_stays_where_it_is_asked_for() {
     assert_eq!(other.store.take_reads(), []);
 }
 
-/// Changes fragments on their way there, and states on their way back.
+/// Modifies outgoing fragments and returned states.
 struct Faulty(Querier, fn(&mut Fragment), fn(&mut CountedFragment));
 
 #[async_trait::async_trait]

@@ -1,4 +1,4 @@
-//! Counting entries of which several ingesters have copies, without reading them.
+//! Counts replicated entries without reading them.
 
 use super::{Found, Stream, Survey};
 use crate::request::error::QueryError;
@@ -10,17 +10,17 @@ use skald_model::{DiskId, Labels, Rows, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Counts of each stream the ingester that has the most of it, beside what was merged already. That is exact where one of them was never away: entries which it missed are not
-/// counted until copies are merged.
+/// For each stream, counts merged data plus the copy of the ingester with the most rows. This is exact if one ingester was always up.
+/// Otherwise the entries it missed are not counted until the copies are merged.
 pub(super) struct OneCopy<S> {
     inner: S,
-    /// The tenants, few of them.
+    /// One per tenant; the list is short.
     views: Vec<View>,
     copies: FxHashMap<(usize, Labels), BTreeMap<DiskId, Copy>>,
     bytes: usize,
 }
 
-/// What one ingester has of a stream.
+/// One ingester's copy of a stream.
 #[derive(Default)]
 struct Copy {
     rows: u64,

@@ -12,14 +12,14 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-/// Most ranges between deletes for which the ingesters are asked again. Streams that would need more stay listed until they are flushed.
+/// Maximum number of gaps between deletes to re-query the ingesters for. Streams that need more stay listed until they are flushed.
 const GAPS_MAX: usize = 8;
 
-/// What a tenant deleted of the range of a survey.
+/// A tenant's deletes within a survey's range.
 #[derive(Clone)]
 pub(super) struct Deleted {
     range: TimeRange,
-    /// By their start.
+    /// Sorted by start time.
     deletions: Arc<[(TimeRange, Arc<Deletion>)]>,
 }
 
@@ -37,7 +37,7 @@ impl Deleted {
         Deleted { range, deletions: deletions.into() }
     }
 
-    /// Whether any stream may be deleted between these times, both inside.
+    /// Whether any delete overlaps `min..=max`.
     pub(super) fn reaches(&self, min: Timestamp, max: Timestamp) -> bool {
         self.deletions.iter().any(|(range, _)| range.overlaps(min, max))
     }
@@ -83,7 +83,7 @@ impl Deleted {
             let answer = select(gap).await?;
             let found = labels_of(&answer);
             cut.iter_mut().filter(|(labels, _)| !found.contains(*labels)).for_each(|(_, gaps)| gaps.retain(|other| *other != gap));
-            // What was flushed in between has to be found in the store.
+            // Rows flushed between the two calls must be looked up in the store.
             in_memory.covered.retain(|part| answer.covered.contains(part));
             let told: HashSet<_> = in_memory.told.objects.iter().map(|(name, ..)| name.clone()).collect();
             in_memory.told.objects.extend(answer.told.objects.into_iter().filter(|(name, ..)| !told.contains(name)));
@@ -101,7 +101,7 @@ fn labels_of(in_memory: &InMemory) -> HashSet<Labels> {
 }
 
 impl Left {
-    /// Whether anything is left between these times, both inside.
+    /// Whether any undeleted time lies in `min..=max`.
     pub(super) fn overlaps(&self, min: Timestamp, max: Timestamp) -> bool {
         match self {
             Left::All(range) => range.overlaps(min, max),
@@ -117,7 +117,7 @@ impl Left {
         }
     }
 
-    /// Those of the rows `keep` that are left, where `None` stands for all.
+    /// Removes deleted rows from `keep`. `None` means all rows.
     pub(super) fn rows<'a>(&self, rows: &Rows, keep: Option<&'a [u32]>) -> Option<Cow<'a, [u32]>> {
         let Left::Gaps(gaps) = self else { return keep.map(Cow::Borrowed) };
         let mut keep = keep.map_or_else(|| (0..rows.len() as u32).collect(), <[u32]>::to_vec);

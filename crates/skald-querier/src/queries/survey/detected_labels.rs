@@ -1,8 +1,8 @@
-//! Which labels are of use to people who look for streams.
+//! Picks the labels that are useful for finding streams.
 
 use std::collections::{BTreeMap, HashSet};
 
-/// Labels that are always of use.
+/// Labels that are always considered useful.
 const ALWAYS: [&str; 4] = ["cluster", "namespace", "instance", "pod"];
 
 /// A label and the number of its values.
@@ -12,14 +12,14 @@ pub(crate) struct DetectedLabel {
     cardinality: usize,
 }
 
-/// The labels in name order, without those that only number things: all of whose values are numbers or UUIDs.
+/// The labels in name order, except ID-like ones whose values are all numbers or UUIDs.
 pub(crate) fn detect(labels: BTreeMap<String, HashSet<String>>, hidden: &[&str]) -> Vec<DetectedLabel> {
     let useful = |name: &str, values: &HashSet<String>| !hidden.contains(&name) && (ALWAYS.contains(&name) || !are_numbering(values));
     let detected = labels.into_iter().filter(|(name, values)| useful(name, values));
     detected.map(|(label, values)| DetectedLabel { label, cardinality: values.len() }).collect()
 }
 
-/// Whether values tell nothing by themselves. A switch, of `0` and `1`, does.
+/// Whether the values look like IDs. A flag with only `0` and `1` does not.
 fn are_numbering(values: &HashSet<String>) -> bool {
     let is_switch = values.iter().all(|value| matches!(value.as_str(), "0" | "1"));
     !is_switch && values.iter().all(|value| value.parse::<f64>().is_ok() || is_uuid(value))

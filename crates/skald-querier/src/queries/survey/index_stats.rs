@@ -1,4 +1,4 @@
-//! What a selector has: streams, entries, bytes.
+//! Counts the streams, entries and bytes that match a selector.
 
 use crate::queries::querier::Querier;
 use crate::queries::survey::volume::{Buckets, Weighing};
@@ -13,7 +13,7 @@ use skald_model::{Fingerprint, Timestamp};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
 pub struct IndexStats {
     pub streams: u64,
-    /// Chunks of memory, and parts of objects with entries of one stream.
+    /// In-memory chunks, plus the single-stream pieces of objects.
     pub chunks: u64,
     /// Bytes of lines.
     pub bytes: u64,
@@ -21,10 +21,10 @@ pub struct IndexStats {
 }
 
 impl Querier {
-    /// What a selector has between two instants, both inside: entries of memory exactly, those of objects by their directories.
+    /// Statistics for a selector over `start..=end`. Entries in memory are counted exactly; stored ones come from object directories.
     ///
     /// # Errors
-    /// When the ingester does not answer, or not in time.
+    /// If the ingester is unavailable or times out.
     pub async fn index_stats(
         &self,
         caller: &Caller,
@@ -43,11 +43,10 @@ impl Querier {
     }
 }
 
-/// Adds up what streams have.
 struct StatsSurvey {
-    /// One, from the first to the last instant.
+    /// A single bucket for the whole range.
     buckets: Buckets,
-    /// Hashes of label sets: in one of forty million answers about a million streams, two of them share one.
+    /// Label set hashes. With a million streams, about one response in forty million has a collision.
     streams: FxHashSet<Fingerprint>,
     found: IndexStats,
 }

@@ -1,4 +1,4 @@
-//! Which streams there are, and the names and values of their labels.
+//! Lists series, label names and label values.
 
 use crate::queries::querier::Querier;
 use crate::queries::survey::{Found, Listing, Stream, Survey};
@@ -10,14 +10,14 @@ use skald_logql::exec::Selector;
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// Memory of a text in a set, beside its bytes: here, and in the answer as it is written.
+/// Memory overhead per string, in the set and in the encoded response.
 const TEXT_BYTES: usize = 48;
 
 impl Querier {
-    /// Label sets of all streams with entries in `range` that any of `selectors` wants, in order.
+    /// The sorted label sets of streams that match any of `selectors` and have entries in `range`.
     ///
     /// # Errors
-    /// When the ingester does not answer, or not in time.
+    /// If the ingester is unavailable or times out.
     pub async fn series(
         &self,
         caller: &Caller,
@@ -29,10 +29,10 @@ impl Querier {
         Ok((series.found, warnings))
     }
 
-    /// Names of the labels of all streams with entries in `range` that a selector wants, in order.
+    /// The sorted label names of streams that match `selector` and have entries in `range`.
     ///
     /// # Errors
-    /// When the ingester does not answer, or not in time.
+    /// If the ingester is unavailable or times out.
     pub async fn label_names(
         &self,
         caller: &Caller,
@@ -44,10 +44,10 @@ impl Querier {
         Ok((names.found, warnings))
     }
 
-    /// Values that a label has in streams with entries in `range` that a selector wants, in order.
+    /// The sorted values of label `name` in streams that match `selector` and have entries in `range`.
     ///
     /// # Errors
-    /// When the ingester does not answer, or not in time.
+    /// If the ingester is unavailable or times out.
     pub async fn label_values(
         &self,
         caller: &Caller,
@@ -60,10 +60,10 @@ impl Querier {
         Ok((values.found, warnings))
     }
 
-    /// All labels of streams with entries in `range` that a selector wants, and the values of each.
+    /// The label names and values of streams that match `selector` and have entries in `range`.
     ///
     /// # Errors
-    /// When the ingester does not answer, or not in time.
+    /// If the ingester is unavailable or times out.
     pub(crate) async fn values_by_name(
         &self,
         caller: &Caller,
@@ -75,7 +75,7 @@ impl Querier {
         Ok((values.found, warnings))
     }
 
-    /// Makes a list in the caller's turn, and notes what it cost.
+    /// Builds a list in the caller's turn and records its stats.
     async fn list<M: Made>(
         &self,
         caller: &Caller,
@@ -93,13 +93,13 @@ impl Querier {
     }
 }
 
-/// Made of the streams that have anything in a range.
+/// A survey of the streams with any entry in a range.
 struct List<M> {
     range: TimeRange,
     made: M,
 }
 
-/// What is made of streams, each of which may come several times.
+/// Accumulates a result from streams. The same stream may be added several times.
 trait Made: Send + 'static {
     fn add(&mut self, stream: &Stream<'_>);
     fn heap_bytes(&self) -> usize;
@@ -112,7 +112,7 @@ trait Made: Send + 'static {
 impl<M: Made> Survey for List<M> {
     const COUNTS: bool = false;
 
-    /// There is an entry at either end.
+    /// `min` and `max` are timestamps of actual entries.
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool {
         self.range.contains(min) || self.range.contains(max)
     }
@@ -156,7 +156,7 @@ impl Made for Series {
     }
 }
 
-/// Names, or the values of one.
+/// Label names, or the values of one label.
 struct Texts {
     of: Option<String>,
     found: BTreeSet<String>,

@@ -1,10 +1,10 @@
-//! Questions about streams that no line, no column and no block is read for: which there are, how much they have, and when.
+//! Surveys: queries about which streams exist and how much data they have over time. They read no lines, columns or blocks.
 //!
-//! Memory is asked first and the catalogue then, as for queries. What a table's index covers is answered from its references; an object is opened
-//! only where a reference does not say enough, or where no index covers it; and then its directory is all that is read.
+//! Like other queries, they check memory first and then the catalogue. Indexed objects are answered from the index's references. An object
+//! is opened only if it is not indexed or its reference is too coarse, and then only its directory is read.
 //!
-//! An index also knows the streams of an object that cannot be read. They are part of the answer, and once a reader found the damage the answer says
-//! that their entries are missing, as those of log queries do.
+//! An index also lists the streams of unreadable objects, so these appear in the result. Once a reader has detected the corruption, the
+//! response warns that their entries are missing, as log queries do.
 
 mod copies;
 mod deleted;
@@ -42,55 +42,55 @@ use std::collections::{BTreeMap, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
 
-/// Streams that are looked at before a job looks again whether somebody still waits.
+/// Number of streams processed between cancellation checks.
 const STREAMS_UNCHECKED: usize = 1024;
 
-/// What is made of the streams that a question finds.
+/// Accumulates a result from the matching streams.
 pub(crate) trait Survey: Send + Sized + 'static {
-    /// Whether it counts entries; else it is enough that a stream has any in the range.
+    /// Whether the survey counts entries, or only needs to know that a stream has some in the range.
     const COUNTS: bool;
 
-    /// Whether nothing closer need be known of rows between these times.
+    /// Whether a summary of the rows between these times is precise enough.
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool;
 
-    /// Takes what a source has of a stream. A stream comes once for each source that has entries of it in the range.
+    /// Adds one source's data for a stream. Called once for each source that has entries of the stream in the range.
     fn add(&mut self, stream: &Stream<'_>, found: &Found<'_>) -> Result<(), QueryError>;
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     fn heap_bytes(&self) -> usize;
 
-    /// What of labels is enough, where all streams that are wanted have entries in the range.
+    /// The label listing that answers this survey if all matching streams have entries in the range.
     fn listing(&self) -> Option<Listing> {
         None
     }
 
-    /// Takes what it is [listing](Survey::listing).
+    /// Adds a name or value from the [listing](Survey::listing).
     fn add_text(&mut self, _text: String) {}
 }
 
-/// Names of labels, or the values of one: an index lists them without reading what streams have.
+/// Label names, or the values of one label. An index can list these without reading per-stream data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Listing {
     Names,
     Values(String),
 }
 
-/// A stream, and the tenant that it is of.
+/// A stream and its tenant.
 #[derive(Clone, Copy)]
 pub(crate) struct Stream<'a> {
     pub(crate) view: &'a View,
     pub(crate) labels: &'a Labels,
-    /// The ingester whose copy of the rows it is; nothing where there is but one.
+    /// The ingester that this copy of the rows came from. `None` if there is only one copy.
     pub(crate) copy_of: Option<DiskId>,
 }
 
-/// What a source has of a stream.
+/// One source's data for a stream.
 pub(crate) enum Found<'a> {
-    /// Any entries in the range; only where a survey does not count.
+    /// There are entries in the range. Only for surveys that do not count.
     Some,
-    /// A chunk of memory, and the rows of it that no other has; all where none are named.
+    /// An in-memory chunk and its non-duplicate rows. `None` means all rows.
     Rows(&'a Arc<Rows>, Option<&'a [u32]>),
-    /// What an object has, by runs or as a whole; each piece reaches into the range.
+    /// An object's rows, summarised per run or as a whole. Each piece overlaps the range.
     Pieces(&'a [Piece]),
 }
 
@@ -99,13 +99,13 @@ pub(crate) async fn compile(caller: &Caller, matchers: Vec<Matcher>) -> Result<S
     caller.work().on_pool(move || Ok(Selector::compile(&matchers).map_err(crate::request::params::ParamError)?)).await
 }
 
-/// All instants between two, both inside.
+/// Converts inclusive bounds to a half-open range.
 pub(crate) fn both_inside(start: Timestamp, end: Timestamp) -> TimeRange {
     TimeRange::new(start, Timestamp(end.0.saturating_add(1)))
 }
 
 impl Querier {
-    /// Asks `survey` about the streams that any of `selectors` wants and that have entries in `range`. With it come what is missing and what it cost.
+    /// Runs a survey over the streams that match any of `selectors` and have entries in `range`. Returns it with warnings and stats.
     pub(crate) async fn survey<S: Survey>(
         &self,
         caller: &Caller,
@@ -114,7 +114,7 @@ impl Querier {
         new: impl Fn() -> S,
     ) -> Result<(S, Vec<String>, QueryStats), QueryError> {
         let reader = self.reader(caller);
-        // Ingesters that share no catalogue are several, and each entry is with more than one of them.
+        // Ingesters that do not share our catalogue are a cluster, where each entry is replicated.
         if !S::COUNTS || !reader.catalog.needs_telling() {
             return self.survey_all(caller, selectors, range, new).await;
         }
@@ -141,7 +141,7 @@ impl Querier {
         in_force.check(caller.tenants(), range)?;
         let mut avoid = HashSet::new();
         let mut misses = Some(reader.catalog.misses());
-        // Once more for each index that turns out not to answer: what came of it before cannot be told from the rest.
+        // Restart whenever an index fails, because its partial results cannot be separated from the rest.
         'anew: loop {
             let mut asking = Asking::new(&reader, range, new());
             for (tenant, views) in &by_tenant {
@@ -165,20 +165,20 @@ impl Querier {
     }
 }
 
-/// A survey under way.
+/// A survey in progress.
 struct Asking<S> {
     reader: Reader,
     range: TimeRange,
-    /// Of the tenant that is being asked.
+    /// The current tenant's deletes.
     deleted: Deleted,
     survey: Option<S>,
-    /// What the survey holds.
+    /// Memory reserved for the survey.
     held: Held,
     warnings: Vec<String>,
     stats: QueryStats,
 }
 
-/// Streams of which an index does not say enough, by number of the object. There are none where it is only to be seen whether the object can be read.
+/// The streams for which the index is too coarse, by object number. An empty list means: only check that the object is readable.
 type Cut = BTreeMap<usize, Vec<(u32, Labels)>>;
 
 impl<S: Survey> Asking<S> {
@@ -195,7 +195,7 @@ impl<S: Survey> Asking<S> {
         }
     }
 
-    /// Asks a tenant, all from one look at memory and store. Gives the name of an index that did not answer.
+    /// Surveys one tenant from a single snapshot of memory and store. If an index fails, returns its name.
     async fn ask(
         &mut self,
         ingester: &dyn Ingester,
@@ -229,7 +229,7 @@ impl<S: Survey> Asking<S> {
         Ok(None)
     }
 
-    /// Hands the survey to a job on the CPU pool, and counts what it holds then.
+    /// Runs `job` on the survey in the CPU pool, then charges the survey's new size to the budget.
     async fn on_pool(
         &mut self,
         job: impl FnOnce(&mut S, &mut QueryStats) -> Result<(), QueryError> + Send + 'static,
@@ -288,7 +288,7 @@ impl<S: Survey> Asking<S> {
         self.on_pool(count).await
     }
 
-    /// What the indexes of tables know, and what the directories of objects add where that is not enough.
+    /// Adds data from table indexes, falling back to object directories where an index is too coarse.
     async fn add_indexed(&mut self, views: &Arc<[View]>, tables: &[IndexedTable]) -> Result<Option<Silent>, QueryError> {
         let reader = self.reader.clone();
         let mut cuts: Vec<Cut> = tables.iter().map(|_| Cut::new()).collect();
@@ -334,7 +334,7 @@ impl<S: Survey> Asking<S> {
         Ok(None)
     }
 
-    /// Lists names or values, where the dictionary of an index is enough: all of its streams have entries in the range, and none but live objects.
+    /// Lists names or values straight from the index dictionary, if all its streams have entries in the range and all its objects are live.
     async fn list(&mut self, table: &IndexedTable, chosen: &Chosen) -> Result<Listed, QueryError> {
         let listing = self.survey.as_ref().and_then(Survey::listing);
         let is_inside = table.index.time_span().is_some_and(|(min, max)| self.range.covers(min, max) && !self.deleted.reaches(min, max));
@@ -359,7 +359,7 @@ impl<S: Survey> Asking<S> {
         }
     }
 
-    /// Takes what is enough of streams of an index, and gives the others.
+    /// Adds the streams for which the index is precise enough and returns the rest.
     async fn add_batch(&mut self, view: &View, table: &IndexedTable, batch: IndexBatch) -> Result<Cut, QueryError> {
         let (view, deleted) = (view.clone(), self.deleted.clone());
         let (is_asked, unreadable): (Vec<bool>, _) = (table.objects.iter().map(Option::is_some).collect(), table.unreadable());
@@ -398,7 +398,7 @@ impl<S: Survey> Asking<S> {
         Ok(cut)
     }
 
-    /// What the directories of objects say.
+    /// Adds data from the objects' directories.
     async fn add_objects(&mut self, views: &Arc<[View]>, objects: Vec<(Arc<DataObject>, StreamChoice)>) -> Result<(), QueryError> {
         let reader = self.reader.clone();
         self.stats.footers += objects.len() as u64;
@@ -413,7 +413,7 @@ impl<S: Survey> Asking<S> {
         Ok(())
     }
 
-    /// What the directory of an object says of streams.
+    /// Adds the matched streams' runs from an object's directory.
     async fn add_runs(&mut self, views: &Arc<[View]>, matched: Matched) -> Result<(), QueryError> {
         let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
         let add = move |survey: &mut S, counted: &mut QueryStats| {
@@ -451,7 +451,7 @@ enum Listed {
     Silent(Silent),
 }
 
-/// Entries that were counted by what a directory says of them.
+/// Updates the stats for entries counted from a directory.
 fn count_pieces(counted: &mut QueryStats, pieces: &[Piece]) {
     counted.object_lines += pieces.iter().map(|piece| piece.rows).sum::<u64>();
     counted.object_bytes += pieces.iter().map(|piece| piece.line_bytes).sum::<u64>();

@@ -1,10 +1,10 @@
 //! Volumes: bytes of streams, by label and time.
 //!
-//! The bytes of an entry are those of its line, of the names and values of the metadata that was pushed with it, and 8 for each value that the
-//! server derived (its `detected_level`): Loki keeps such a value as two numbers of 4 bytes and counts those, and dashboards compare.
+//! An entry's size is its line, plus the names and values of its pushed metadata, plus 8 bytes for each server-derived value
+//! (`detected_level`). Loki stores and counts such a value as two 4-byte numbers, and dashboards compare the totals.
 //!
-//! Entries of memory are counted one by one. Of objects the directory knows how much each run has, between its first and its last entry: what lies
-//! inside one bucket is exact, what a border cuts is split as if its entries lay evenly between. No block is read.
+//! In-memory entries are counted individually. For objects, the directory gives each run's size and time span. A run within one bucket is
+//! exact; a run that crosses a boundary is split as if its entries were evenly spaced. No block is read.
 
 mod amounts;
 mod buckets;
@@ -29,21 +29,20 @@ use std::collections::HashMap;
 use std::time::Duration;
 use totals::{Amount, Totals};
 
-/// A question for volumes, its parameters read.
+/// A parsed volume request.
 #[derive(Debug, Clone)]
 pub struct VolumeRequest {
-    /// Which streams; none for all.
+    /// Empty to select all streams.
     pub matchers: Vec<Matcher>,
-    /// First instant.
+    /// Inclusive.
     pub start: Timestamp,
-    /// Last instant.
+    /// Inclusive.
     pub end: Timestamp,
-    /// Between the points of a series; `None` asks for one point.
+    /// Interval between points; `None` for a single point.
     pub step: Option<Duration>,
     pub limit: u64,
-    /// Labels to add up by, with commas between; empty for the usual ones.
+    /// Comma-separated labels to aggregate by; empty for the default.
     pub target_labels: String,
-    /// What to add up by.
     pub by: AggregateBy,
 }
 
@@ -51,7 +50,7 @@ impl Querier {
     /// Bytes of the largest series.
     ///
     /// # Errors
-    /// When volumes are off for the tenant, there are more series than allowed, or something does not answer, or not in time.
+    /// If volumes are disabled for the tenant, the series limit is exceeded, or a dependency is unavailable or times out.
     pub async fn volume(&self, caller: &Caller, request: VolumeRequest) -> Result<Answer, QueryError> {
         if !caller.limits().volume_enabled {
             return Err(QueryError::NotFound);
@@ -93,13 +92,13 @@ impl Querier {
 struct VolumeSurvey {
     buckets: Buckets,
     grouping: Grouping,
-    /// Most series; none for any number.
+    /// Maximum number of series; 0 for no limit.
     series_max: usize,
     names: Vec<LabelSet>,
     numbers: HashMap<LabelSet, u32>,
     name_bytes: usize,
     totals: Totals,
-    /// The stream that came last, and the numbers of its series: sources mostly have many pieces of one stream, one after the other.
+    /// Caches the last stream's series numbers, because sources usually yield many pieces of one stream in a row.
     last: Option<(Labels, Vec<u32>)>,
 }
 
@@ -143,11 +142,11 @@ impl Survey for VolumeSurvey {
         self.buckets.bucket_around(min, max).is_some()
     }
 
-    /// Tenants are added up and not named.
+    /// Sums across tenants, without a tenant label.
     fn add(&mut self, stream: &Stream<'_>, found: &Found<'_>) -> Result<(), QueryError> {
         let mut amounts: Vec<(u32, Amount)> = Vec::new();
         found.amounts(&self.buckets, Weighing::LinesAndMetadata, |bucket, amount| amounts.push((bucket, amount)));
-        // A series is one once it has an entry.
+        // Create a series only once it has an entry.
         if !amounts.is_empty() {
             let series = self.number_all(stream.labels)?;
             amounts.into_iter().for_each(|(bucket, amount)| self.totals.add(&series, bucket, amount));

@@ -1,4 +1,4 @@
-//! One entry of a tail: the stages of the query applied, and written as the client reads it.
+//! Runs the query's stages on tailed entries and encodes them for the client.
 
 use crate::queries::encode;
 use skald_deletes::{Deletion, undeleted};
@@ -14,21 +14,21 @@ use xxhash_rust::xxh3::xxh3_128;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TailEntry {
     pub(crate) at: Timestamp,
-    /// What it was before the stages of the query.
+    /// Identifies the entry as it was before the query's stages.
     pub(crate) id: EntryId,
     pub(crate) labels: Labels,
-    /// The stream object of a message that holds this entry alone.
+    /// An encoded stream object that contains only this entry.
     pub(crate) json: Box<[u8]>,
 }
 
 impl TailEntry {
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
         std::mem::size_of::<Self>() + self.json.len()
     }
 }
 
-/// Hash of all that makes two entries one: stream, timestamp, line, pushed metadata.
+/// Hash of an entry's identity: stream, timestamp, line and pushed metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct EntryId(pub(crate) u128);
 
@@ -56,11 +56,11 @@ pub(crate) enum Form {
     Merged,
     /// Stream labels in the stream, the others with the entry.
     Categorised,
-    /// As the oldest clients read it: labels as text, times as RFC 3339.
+    /// Labels as text, times as RFC 3339.
     Legacy,
 }
 
-/// Makes entries of rows.
+/// Turns rows into tail entries.
 pub(crate) struct Renderer {
     pub(crate) plan: Arc<LogPlan>,
     pub(crate) form: Form,
@@ -111,7 +111,7 @@ impl Renderer {
     }
 }
 
-/// Of a query, for tests.
+/// A renderer for tests.
 #[cfg(test)]
 pub(super) fn renderer(query: &str, form: Form) -> Renderer {
     use skald_logql::plan::{Params, Plan, plan};

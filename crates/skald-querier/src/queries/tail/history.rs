@@ -1,4 +1,4 @@
-//! The past of a tail: the newest entries of its query.
+//! A tail's history: the newest existing entries that match its query.
 
 use super::entry::{EntryId, Renderer, TailEntry};
 use crate::evaluate::state::State;
@@ -10,7 +10,7 @@ use std::collections::BinaryHeap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// Keeps the newest entries, as many as the plan of the renderer asks for.
+/// Keeps the newest entries, up to the plan's limit.
 pub(super) struct History {
     renderer: Arc<Renderer>,
     range: TimeRange,
@@ -21,7 +21,7 @@ pub(super) struct History {
     scratch: Scratch,
 }
 
-/// An entry and its place: time, stream, then place in the source.
+/// An entry and its sort key: time, stream, then position in the source.
 struct Ranked {
     rank: (Timestamp, u64, (u64, u64)),
     entry: TailEntry,
@@ -60,7 +60,7 @@ impl History {
 
     /// The entries, oldest first.
     pub(super) fn finish(self) -> Vec<TailEntry> {
-        // The order of the heap is reversed: the newest come first out of it.
+        // The heap is reversed, so it sorts newest first.
         let mut entries: Vec<TailEntry> = self.kept.into_sorted_vec().into_iter().map(|Reverse(ranked)| ranked.entry).collect();
         entries.reverse();
         entries
@@ -83,7 +83,7 @@ impl History {
         }
     }
 
-    /// Once there are enough entries: the time of the oldest.
+    /// The oldest kept timestamp, once the limit is reached.
     fn horizon(&self) -> Option<Timestamp> {
         self.kept.peek().filter(|_| self.kept.len() >= self.limit).map(|Reverse(oldest)| oldest.rank.0)
     }
@@ -104,7 +104,7 @@ impl State for History {
             if !self.has_no_place(&rank) {
                 self.push(Ranked { rank, entry: renderer.entry(batch, entry) });
             } else if sorted {
-                // All that follows is older still.
+                // The remaining rows are even older.
                 return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
@@ -122,7 +122,7 @@ impl State for History {
     }
 }
 
-/// What a history says about repeats.
+/// The history's entry ids, for deduplication.
 pub(super) fn ids(entries: &[TailEntry]) -> impl Iterator<Item = EntryId> {
     entries.iter().map(|entry| entry.id)
 }

@@ -1,4 +1,4 @@
-//! Joins what several ingesters send: each entry once, in order within a short window. Pure.
+//! Merges entries from several ingesters: drops duplicates and reorders within a short window. No I/O.
 
 use super::entry::{EntryId, TailEntry};
 use rustc_hash::FxHashSet;
@@ -7,26 +7,26 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::time::Duration;
 
-/// Entries that wait for earlier ones at most; over it the earliest do not wait any longer.
+/// Maximum number of entries buffered for reordering. Beyond it, the earliest are released at once.
 const HELD_MAX: usize = 16 << 10;
-/// Their bytes at most.
+/// Maximum bytes buffered for reordering.
 const HELD_BYTES_MAX: usize = 16 << 20;
-/// Entries that are remembered so that they do not come again, beside those of the history.
+/// Number of entry ids remembered for deduplication, in addition to the history's.
 const REMEMBERED_MAX: usize = 64 << 10;
 
-/// Holds entries for a while so that earlier ones can still come, and drops those that came before.
+/// Buffers entries briefly so that late ones can be put in order, and drops duplicates.
 pub(super) struct Merger {
     window: Duration,
     bounds: Bounds,
     /// The earliest on top.
     held: BinaryHeap<Reverse<Held>>,
     held_bytes: usize,
-    /// When each entry has waited long enough, in order of arrival. Some may have gone before.
+    /// Release deadlines in arrival order. Some of these entries may already have been released.
     due: VecDeque<(Duration, Place)>,
     arrived: u64,
     history: FxHashSet<EntryId>,
     recent: FxHashSet<EntryId>,
-    /// What is in `recent`, oldest first.
+    /// The ids in `recent`, oldest first.
     recent_order: VecDeque<EntryId>,
 }
 
@@ -36,7 +36,7 @@ struct Bounds {
     remembered: usize,
 }
 
-/// Where an entry stands in the order: by time, then by arrival.
+/// Sort key: timestamp, then arrival order.
 type Place = (Timestamp, u64);
 
 struct Held {
@@ -65,7 +65,7 @@ impl Ord for Held {
 }
 
 impl Merger {
-    /// Holds entries for `window`; those with an id in `history` came already.
+    /// Buffers entries for `window`. The ids in `history` count as already seen.
     pub(super) fn new(window: Duration, history: impl Iterator<Item = EntryId>) -> Self {
         Self::bounded(window, history, Bounds { held: HELD_MAX, held_bytes: HELD_BYTES_MAX, remembered: REMEMBERED_MAX })
     }
@@ -84,7 +84,7 @@ impl Merger {
         }
     }
 
-    /// Takes an entry that arrived at `now` of the monotonic clock, unless it came before.
+    /// Adds an entry unless it is a duplicate. `now` is its arrival time on the monotonic clock.
     pub(super) fn offer(&mut self, entry: TailEntry, now: Duration) {
         if self.history.contains(&entry.id) || !self.recent.insert(entry.id) {
             return;
@@ -102,12 +102,12 @@ impl Merger {
         self.held.push(Reverse(Held { place, entry }));
     }
 
-    /// When there is something to take at the latest.
+    /// The next release deadline.
     pub(super) fn next_due(&self) -> Option<Duration> {
         self.due.front().filter(|_| !self.held.is_empty()).map(|(at, _)| *at)
     }
 
-    /// The entries that have waited long enough at `now`, those before them, and those that are too many to wait; in order.
+    /// Releases, in order, the entries due at `now`, all that sort before them, and any that exceed the buffer limits.
     pub(super) fn take_due(&mut self, now: Duration) -> Vec<TailEntry> {
         let (mut taken, mut last) = (Vec::new(), None);
         while let Some((_, place)) = self.due.pop_front_if(|(at, _)| *at <= now) {

@@ -1,4 +1,4 @@
-//! What waits to be sent to the client of a tail.
+//! The queue of outgoing messages for a tail's client.
 
 use super::entry::TailEntry;
 use parking_lot::Mutex;
@@ -9,16 +9,15 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Entries of one message at most.
 const MESSAGE_ENTRIES_MAX: usize = 100;
-/// Bytes of one message at most, beside the entry that passes the bound.
+/// A message may exceed this by one entry.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
-/// Messages that wait at most, those of the history not counted.
+/// Maximum number of queued messages, excluding the history.
 const MESSAGES_MAX: usize = 10;
-/// How long a client may take nothing before entries are dropped.
+/// How long a client may stall before entries are dropped.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Messages for one client. What it is too slow for is dropped, and it is told with the next message.
+/// Messages for one client. If the client is too slow, entries are dropped and the next message reports them.
 pub(crate) struct Outbox {
     state: Mutex<State>,
     filled: Notify,
@@ -33,27 +32,26 @@ struct State {
     history: usize,
     missed: Missed,
     warnings: Vec<String>,
-    /// The client was given its time and did not take anything since.
+    /// The grace period has expired and the client has read nothing since.
     is_behind: bool,
     closed: bool,
 }
 
-/// Stream objects with commas between.
+/// Comma-separated stream objects.
 #[derive(Default)]
 struct Packed {
     streams: Vec<u8>,
     entries: usize,
 }
 
-/// What is to be sent.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Message {
-    /// Stream objects with commas between.
+    /// Comma-separated stream objects.
     pub(crate) streams: Vec<u8>,
     pub(crate) entries: usize,
-    /// What is missing among them and before.
+    /// Entries dropped since the previous message.
     pub(crate) missed: Missed,
-    /// What is to be said of the history.
+    /// Warnings from reading the history.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -76,7 +74,7 @@ impl State {
         self.messages.len() - self.history
     }
 
-    /// The message that takes the next live entry, if one does.
+    /// The message with room for the next live entry, or `None` if the queue is full.
     fn room(&mut self) -> Option<&mut Packed> {
         if self.live() == 0 || !self.messages.back().is_some_and(Packed::has_room) {
             if self.live() >= MESSAGES_MAX {
@@ -89,7 +87,7 @@ impl State {
 }
 
 impl Outbox {
-    /// An empty one; `dropped` counts what the client is told that it does not get.
+    /// `dropped` counts the entries reported to the client as dropped.
     pub(crate) fn new(dropped: Counter) -> Self {
         Outbox { state: Mutex::default(), filled: Notify::new(), emptied: Notify::new(), dropped }
     }
@@ -111,14 +109,14 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// Puts entries behind what waits. Waits for a client that is slow, but not for long: then they are dropped.
+    /// Queues entries. If the queue is full, waits briefly for the client and then drops them.
     pub(crate) async fn offer(&self, entries: Vec<TailEntry>, clock: &dyn Clock) {
         let mut entries = entries.into_iter().peekable();
         while entries.peek().is_some() {
             if self.put_some(&mut entries) {
                 continue;
             }
-            // No time for a client that had its time already.
+            // A client that is already behind gets no second grace period.
             if !self.state.lock().is_behind {
                 tokio::select! {
                     () = self.emptied.notified() => continue,
@@ -129,7 +127,7 @@ impl Outbox {
         }
     }
 
-    /// Fills what room there is; whether there was any.
+    /// Queues as many entries as fit. Returns whether any did.
     fn put_some(&self, entries: &mut impl Iterator<Item = TailEntry>) -> bool {
         let mut state = self.state.lock();
         let mut any = false;
@@ -138,7 +136,7 @@ impl Outbox {
             message.push(&entry);
             any = true;
         }
-        // Room that nothing came for.
+        // Remove the last message if it stayed empty.
         if state.live() > 0 && state.messages.back().is_some_and(|last| last.entries == 0) {
             state.messages.pop_back();
         }
@@ -155,7 +153,7 @@ impl Outbox {
         }
     }
 
-    /// Notes what an ingester says is missing.
+    /// Records entries that an ingester reported as missed.
     pub(crate) fn note_missed(&self, missed: Missed) {
         if missed.is_empty() {
             return;
@@ -165,13 +163,13 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// Nothing more comes: [`Outbox::next`] ends once everything is taken.
+    /// Closes the outbox. [`Outbox::next`] returns `None` once it is drained.
     pub(crate) fn close(&self) {
         self.state.lock().closed = true;
         self.filled.notify_one();
     }
 
-    /// The next message, as soon as there is something to say; nothing once closed and empty. Nothing is lost when this is given up.
+    /// Waits for the next message. Returns `None` once the outbox is closed and empty. Cancel-safe.
     pub(crate) async fn next(&self) -> Option<Message> {
         loop {
             {
@@ -258,7 +256,7 @@ mod tests {
         assert!((&mut offer).now_or_never().is_none(), "it gets its time");
         clock.advance(GRACE);
         offer.now_or_never().expect("its time is over");
-        // No more time until it takes something.
+        // No further grace period until the client reads.
         outbox.offer(entries(1500..1600), &*clock).now_or_never().expect("it is behind");
         let first = take(&outbox);
         assert_eq!((ids(&first), first.missed.entries, first.missed.named.len()), ((0..100).collect(), 600, 600));

@@ -1,4 +1,4 @@
-//! The tails that run: how many there may be, and their end when the process stops.
+//! Tracks running tails: limits their number and ends them at shutdown.
 
 use crate::request::error::QueryError;
 use parking_lot::Mutex;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How long the process waits for tails to say goodbye.
+/// How long shutdown waits for tails to close.
 const GOODBYE: Duration = Duration::from_secs(3);
 
 /// The tails of all tenants.
@@ -32,20 +32,20 @@ struct Counts {
     by_tenant: FxHashMap<TenantId, usize>,
 }
 
-/// A tail that counts until this is dropped.
+/// Counts a tail as running until dropped.
 pub(crate) struct Running {
     shared: Arc<Shared>,
     tenant: TenantId,
 }
 
 impl Tails {
-    /// None yet, and never more than `max`; `active` shows how many.
+    /// Allows up to `max` tails and reports the current number in `active`.
     pub(crate) fn new(max: usize, active: Gauge) -> Self {
         let (stopping, total) = (watch::channel(false).0, watch::channel(0).0);
         Tails { shared: Arc::new(Shared { max, counts: Mutex::default(), active, stopping, total }) }
     }
 
-    /// Counts one more of a tenant that may have `limit`.
+    /// Registers a tail for a tenant that is allowed `limit` of them.
     ///
     /// # Errors
     /// [`QueryError::Limit`]
@@ -65,16 +65,16 @@ impl Tails {
         Ok(Running { shared: self.shared.clone(), tenant: tenant.clone() })
     }
 
-    /// Completes when tails are to end.
+    /// Completes when shutdown starts.
     pub(crate) fn stopping(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut stopping = self.shared.stopping.subscribe();
         async move {
-            // An error is the end of the querier.
+            // An error means that the querier was dropped.
             let _ = stopping.wait_for(|stopping| *stopping).await;
         }
     }
 
-    /// Ends all tails and waits until they have said so to their clients, but not for long. Later ones end at once.
+    /// Ends all tails and waits briefly for them to notify their clients. Tails started later end immediately.
     pub(crate) async fn stop(&self, clock: &dyn Clock) {
         self.shared.stopping.send_replace(true);
         let mut total = self.shared.total.subscribe();

@@ -1,4 +1,4 @@
-//! One tail from its beginning to its end.
+//! Runs a single tail.
 
 use super::entry::{Form, Renderer};
 use super::history::{History, ids};
@@ -22,16 +22,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// How long entries wait for earlier ones, beside what the client asks for: ingesters acknowledge the copies of an entry about that far apart.
+/// Reordering window, added to the client's delay. Ingesters acknowledge the replicas of an entry about this far apart.
 const WINDOW: Duration = Duration::from_millis(100);
 
-/// What a client wants to follow.
 #[derive(Debug, Clone)]
 pub(crate) struct TailRequest {
     pub(crate) expr: Expr,
     /// First instant of the history.
     pub(crate) start: Timestamp,
-    /// Most entries of the history.
+    /// Maximum number of history entries.
     pub(crate) limit: u64,
     /// How long to wait for entries that come late.
     pub(crate) delay: Duration,
@@ -39,20 +38,20 @@ pub(crate) struct TailRequest {
 }
 
 impl Querier {
-    /// Ends all live tails and waits until their clients were told, but not for long.
+    /// Ends all live tails and waits briefly for their clients to be notified.
     pub async fn stop_tails(&self) {
         self.tails().stop(self.clock().as_ref()).await;
     }
 
-    /// Fills `outbox` with the history, and then with what is acknowledged, until something fails.
+    /// Fills `outbox` with the history and then with newly acknowledged entries, until an error occurs.
     ///
     /// # Errors
-    /// Why it ended.
+    /// The reason why the tail ended.
     pub(crate) async fn tail(&self, caller: &Caller, request: &TailRequest, outbox: &Outbox) -> Result<Infallible, QueryError> {
         let renderer = Arc::new(Renderer { plan: Arc::new(self.tail_plan(caller, request).await?), form: request.form });
         let tenant = only_tenant(caller)?.clone();
         let selector = renderer.plan.selector().to_string();
-        // First, so that nothing is lost between history and this; what both have is dropped by the merger.
+        // Subscribe before reading the history so that there is no gap. The merger drops the overlap.
         let live = self.ingester().tail(&tenant, skald_rpc::TailRequest { selector }).await.map_err(QueryError::Follow)?;
         let of_state = renderer.clone();
         let read = self.read_log(caller, renderer.plan.clone(), move || History::new(of_state.clone()));
@@ -64,7 +63,7 @@ impl Querier {
         outbox.put_history(&history, warnings);
         let merger = Merger::new(WINDOW + request.delay, ids(&history));
         drop(history);
-        // What the history took is free again; a tail may go on for long.
+        // Release the history's memory, because a tail may run for a long time.
         caller.work().give_back();
         let (pool, clock, deletes) = (caller.work().pool().clone(), self.clock().clone(), self.deletes().clone());
         let pump = Pump { live, merger, renderer, pool, clock, deletes, tenant };
@@ -90,7 +89,7 @@ impl Querier {
         checks::selectors(&request.expr, limits)?;
         let start = checks::lookback(request.start, end, limits, now)?;
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
-        // Entries may lie in the future a little; those that were acknowledged do not come again.
+        // Include entries slightly in the future: once acknowledged, they will not arrive on the live stream.
         let params = PlanParams { limit, now, ..PlanParams::over(start, Timestamp::MAX) };
         let expr = request.expr.clone();
         match caller.work().on_pool(move || Ok(plan(&expr, &params)?)).await? {
@@ -100,7 +99,7 @@ impl Querier {
     }
 }
 
-/// Brings what the ingesters acknowledge into an outbox.
+/// Forwards acknowledged entries from the ingesters to an outbox.
 struct Pump {
     live: TailStream,
     merger: Merger,

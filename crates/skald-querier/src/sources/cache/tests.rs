@@ -52,7 +52,7 @@ fn leaf(text: &str) -> Arc<RangeLeaf> {
 
 const COUNT: &str = r#"count_over_time({app="a"}[10s])"#;
 
-/// A state of so many series.
+/// A state with `series` series.
 fn state(leaf: &Arc<RangeLeaf>, series: usize) -> Arc<PartialState> {
     let mut state = LeafState::of_part(leaf.clone(), Timestamp(0), Timestamp(0)).expect("few steps");
     for i in 0..series {

@@ -23,7 +23,7 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().expect("a runtime").block_on(future)
 }
 
-/// The answer to a request of tenant `t`, without what it cost.
+/// The response to a request from tenant `t`, without stats.
 fn ask(world: &World, path: &str, parameters: &[(&str, &str)]) -> Value {
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish();
     let request = Request::get(format!("/loki/api/v1/{path}?{query}")).header("x-scope-orgid", "t").body(Body::empty()).expect("a request");
@@ -51,7 +51,7 @@ const SELECTORS: [&str; 8] = [
     r#"{app="none"}"#,
 ];
 
-/// The answers to everything that can be asked about a selector and a span of seconds.
+/// The responses to every kind of request for a selector and a time span in seconds.
 fn answers(world: &World, selector: &str, span: (i64, i64)) -> Vec<(String, Value)> {
     let (start, end) = ((START + span.0).to_string(), (START + span.1).to_string());
     let within = |more: &[(&str, &str)]| -> Vec<(String, String)> {
@@ -148,7 +148,7 @@ proptest! {
     }
 }
 
-/// Objects of one day with a stream each, whose blocks are larger than what is read of an object's end at first.
+/// Single-stream objects of one day, with blocks larger than the initial read of an object's tail.
 fn large(world: &mut World, objects: u8) {
     for stream in 0..objects {
         let mut builder = RowsBuilder::default();
@@ -167,7 +167,7 @@ fn large(world: &mut World, objects: u8) {
     world.store.take_reads();
 }
 
-/// Names of the data objects that were read since the last call, and where the first byte behind their blocks stands.
+/// The byte ranges read from each data object since the last call.
 fn objects_read(world: &World) -> BTreeMap<String, Vec<std::ops::Range<u64>>> {
     let mut read = BTreeMap::<String, Vec<_>>::new();
     world.store.take_reads().into_iter().filter(|(name, _)| name.contains("/incoming/")).for_each(|(name, ranges)| {
@@ -205,7 +205,7 @@ fn questions_about_streams_read_no_block_with_and_without_an_index() {
         for object in world.catalog.objects(&tenant("t"), TimeRange::ALL).await {
             let (footer, _) = world.catalog.streams_of(&object, &skald_testkit::InlinePool).await.expect("it is there");
             let end = footer.blocks.last().expect("it has some").range().end;
-            // What is read of the end at first is not asked for as blocks.
+            // The initial tail read does not count as a block read.
             assert!(end > 64 << 10);
             ends.insert(object.path.clone(), end.min(object.size - (16 << 10)));
         }
@@ -283,7 +283,7 @@ fn older_entries_take_the_place_of_newer_ones_that_cannot_be_read() {
     let newest = || {
         let (start, end) = (START.to_string(), (START + DAY).to_string());
         let answer = ask(&world, "query_range", &[("query", r#"{app="a"}"#), ("start", &start), ("end", &end), ("limit", "10")]);
-        // Entries of different metadata are different streams of an answer.
+        // Entries with different metadata are separate streams in a response.
         let streams = answer["data"]["result"].as_array().cloned().unwrap_or_default();
         let times = streams.iter().flat_map(|stream| stream["values"].as_array()).flatten();
         let times: BTreeSet<String> = times.map(|value| value[0].as_str().unwrap_or_default().to_owned()).collect();
@@ -346,7 +346,7 @@ fn an_index_does_not_hide_that_an_object_cannot_be_read() {
     assert!(warns(&logs) && logs["data"]["result"][0]["stream"]["pod"] == "pod-1", "{logs}");
     for span in [(0, DAY), (0, 1000), (1000, 7777)] {
         for (path, more) in METADATA {
-            // Nothing of the damaged object is asked for by `app="b"`.
+            // `app="b"` does not touch the corrupt object.
             let of_other = [("query", r#"{app="b"}"#), ("match[]", r#"{app="b"}"#), ("targetLabels", "app"), ("step", "600")];
             let (all, other) = (asked(path, more, span), asked(path, &of_other, span));
             assert!(warns(&all), "{path} {span:?}: {all}");
@@ -362,7 +362,7 @@ fn ten_thousand_tenants_cost_a_query_over_one_nothing() {
     let store = WatchedStore::default();
     block_on(async {
         for tenant in 0..10_000 {
-            // Names are all that is known of them.
+            // Only their names are known.
             let table = TableId { tenant: self::tenant(&format!("tenant-{tenant}")), day: Day::of(Timestamp::from_secs(START)) };
             let name = ObjectName::incoming(table, DiskId(1), GenerationPart { generation: Generation(7), part: 0 }, "default");
             store.put(&name.to_string(), vec![0; 10].into()).await.expect("in memory");
@@ -396,7 +396,7 @@ fn what_is_kept_of_an_object_has_all_of_its_wanted_streams() {
     }
 }
 
-/// Bytes and requests by what they were for, of a query over everything for one line.
+/// Checks bytes and requests, by purpose, for a query that searches everything for one line.
 #[test]
 fn a_needle_is_found_by_reading_little() {
     const OBJECTS: u8 = 6;

@@ -1,4 +1,4 @@
-//! What sources have in each bucket.
+//! Splits a source's entries and bytes into buckets.
 
 use super::buckets::Buckets;
 use super::totals::Amount;
@@ -7,7 +7,7 @@ use crate::sources::piece::Piece;
 use skald_block::DERIVED_VALUE_BYTES;
 use skald_model::{Rows, Timestamp};
 
-/// What of an entry has bytes that count.
+/// Which bytes of an entry are counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Weighing {
     Lines,
@@ -15,7 +15,7 @@ pub(crate) enum Weighing {
 }
 
 impl Found<'_> {
-    /// Hands over what lies in each bucket. A bucket may come several times, and never without entries.
+    /// Calls `add` with the amount in each non-empty bucket, possibly several times per bucket.
     pub(crate) fn amounts(&self, buckets: &Buckets, weighing: Weighing, mut add: impl FnMut(u32, Amount)) {
         match self {
             Found::Some => {}
@@ -40,7 +40,7 @@ fn sizes(rows: &Rows, weighing: Weighing) -> Vec<u64> {
 
 fn of_rows(rows: &Rows, keep: Option<&[u32]>, buckets: &Buckets, weighing: Weighing, add: &mut impl FnMut(u32, Amount)) {
     let sizes = sizes(rows, weighing);
-    // Neighbours are mostly in one bucket.
+    // Adjacent rows are usually in the same bucket.
     let mut current: Option<(u32, Amount)> = None;
     let mut one = |row: usize| {
         let Some(bucket) = buckets.bucket_of(Timestamp(rows.timestamps()[row])) else { return };
@@ -62,7 +62,7 @@ fn of_rows(rows: &Rows, keep: Option<&[u32]>, buckets: &Buckets, weighing: Weigh
     current.into_iter().for_each(|(bucket, amount)| add(bucket, amount));
 }
 
-/// Splits a piece at the borders of buckets. Cost: a step for each bucket that has entries.
+/// Splits a piece at bucket boundaries. Takes one step per non-empty bucket.
 fn of_piece(piece: &Piece, buckets: &Buckets, weighing: Weighing, add: &mut impl FnMut(u32, Amount)) {
     let bytes = |rows: u64| match weighing {
         Weighing::Lines => piece.share(piece.line_bytes, rows),
@@ -106,7 +106,7 @@ mod tests {
                 });
                 found
             };
-            // Bucket by bucket as its rows lie.
+            // Each bucket gets the rows that fall into it.
             let buckets = Buckets::every(Duration::from_nanos(step), Timestamp(start), Timestamp(start + len));
             let found = of(&buckets);
             let mut want = BTreeMap::<u32, u64>::new();

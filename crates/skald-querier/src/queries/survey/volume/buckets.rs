@@ -1,17 +1,17 @@
-//! Pieces of time whose bytes are added up.
+//! Time buckets for volume queries.
 
 use skald_model::Timestamp;
 use std::time::Duration;
 
 const MILLISECOND: i64 = 1_000_000;
 
-/// A span of time, both ends inside, cut at the multiples of a step since 1970.
+/// An inclusive time range, split at multiples of a step since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Buckets {
     start: Timestamp,
     end: Timestamp,
     step: i64,
-    /// The first bucket counts from 1970.
+    /// Index of the first bucket, counted from the Unix epoch.
     first: i64,
     count: i64,
 }
@@ -22,7 +22,7 @@ impl Buckets {
         Buckets { start, end, step: i64::MAX, first: 0, count: 1 }
     }
 
-    /// Buckets of `step`, of which the last takes the end in as well.
+    /// Buckets of width `step`. The last one includes `end`.
     pub(crate) fn every(step: Duration, start: Timestamp, end: Timestamp) -> Self {
         let step = i64::try_from(step.as_nanos()).unwrap_or(i64::MAX).max(1);
         let first = start.0.div_euclid(step);
@@ -35,7 +35,7 @@ impl Buckets {
         (self.start, self.end)
     }
 
-    /// The first instant behind a bucket, if another follows.
+    /// The start of the next bucket, if there is one.
     pub(crate) fn after(&self, bucket: u32) -> Option<Timestamp> {
         let next = i64::from(bucket) + 1;
         (next < self.count).then(|| Timestamp((self.first + next).saturating_mul(self.step)))

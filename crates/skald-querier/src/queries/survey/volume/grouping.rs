@@ -5,7 +5,7 @@ use skald_logql::exec::LabelSet;
 use skald_model::Labels;
 use std::collections::BTreeSet;
 
-/// What the bytes of streams are added up by.
+/// How volumes are aggregated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AggregateBy {
     /// Labels with their values.
@@ -19,15 +19,15 @@ pub enum AggregateBy {
 #[derive(Debug, Clone)]
 pub(crate) struct Grouping {
     by: AggregateBy,
-    /// Labels that a stream needs in order to count.
+    /// Streams that lack any of these labels are ignored.
     targets: BTreeSet<String>,
-    /// Labels that series are made of; `None` takes all of the stream's.
+    /// The labels that identify a series; `None` for all of the stream's labels.
     shown: Option<BTreeSet<String>>,
 }
 
 impl Grouping {
-    /// By the labels of `targets`, a list with commas. When it names none: by all labels for [`AggregateBy::Labels`] and where the selector has no
-    /// matcher, else by those that the matchers name.
+    /// Groups by the comma-separated labels in `targets`. If there are none, groups by the labels in `matchers`, or by all labels if there
+    /// are no matchers or `by` is [`AggregateBy::Labels`].
     pub(crate) fn new(by: AggregateBy, targets: &str, matchers: &[Matcher]) -> Self {
         let targets: BTreeSet<String> = targets.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
         let shown = match (targets.is_empty(), by) {
@@ -38,7 +38,7 @@ impl Grouping {
         Grouping { by, targets, shown }
     }
 
-    /// The series of a stream; none when it lacks a label that is a target.
+    /// The series of a stream. Empty if it lacks a target label.
     pub(crate) fn series_of(&self, labels: &Labels) -> Vec<LabelSet> {
         if self.targets.iter().any(|name| labels.get(name).is_none()) {
             return Vec::new();

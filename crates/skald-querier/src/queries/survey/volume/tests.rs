@@ -187,7 +187,7 @@ proptest! {
         let span = (span.0.min(span.1), span.0.max(span.1));
         let found = volumes(span, Some(step));
 
-        // What lies whole in a bucket is exact; of what a border cuts, each bucket has between nothing and all.
+        // A run within one bucket is exact. A run that crosses a boundary adds between none and all of its bytes to each bucket.
         let buckets = Buckets::every(Duration::from_secs(step), at(span.0), at(span.1));
         let secs = |bucket: u32| (buckets.stamp(bucket).0 - START * 1_000_000_000) as f64 / 1e9;
         let mut bounds = BTreeMap::<(String, u32), (u64, u64)>::new();

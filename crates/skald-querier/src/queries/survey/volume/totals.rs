@@ -1,23 +1,22 @@
-//! Sums of entries and bytes by series and bucket, and the answer that they make.
+//! Sums entries and bytes by series and bucket, and builds the result.
 
 use super::buckets::Buckets;
 use rustc_hash::FxHashMap;
 use skald_logql::exec::{LabelSet, MetricResult, Sample, Series};
 use skald_model::Timestamp;
 
-/// Entries, and their bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Amount {
     pub(crate) entries: u64,
     pub(crate) bytes: u64,
 }
 
-/// Amounts by number of series and bucket.
+/// Amounts keyed by series number and bucket.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Totals(FxHashMap<(u32, u32), Amount>);
 
 impl Totals {
-    /// Adds what a stream has in a bucket to each of its series.
+    /// Adds a stream's amount in one bucket to each of its series.
     pub(crate) fn add(&mut self, series: &[u32], bucket: u32, amount: Amount) {
         for series in series {
             let sum = self.0.entry((*series, bucket)).or_default();
@@ -26,14 +25,14 @@ impl Totals {
         }
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
-        // A key, a value and a byte of the table's own for each place.
+        // Each slot has a key, a value and a control byte.
         self.0.capacity() * 25
     }
 
-    /// The `limit` largest series by their first points, then by name: as a matrix when `points` are wanted and any series has several, else
-    /// as a vector.
+    /// The `limit` largest series, ordered by first point and then name. A matrix if `points` is set and any series has several points;
+    /// otherwise a vector.
     pub(crate) fn answer(self, names: &[LabelSet], buckets: &Buckets, points: bool, limit: usize) -> MetricResult {
         let mut by_series: FxHashMap<u32, Vec<(u32, u64)>> = FxHashMap::default();
         for ((series, bucket), amount) in self.0 {

@@ -71,10 +71,10 @@ fn the_window_and_the_memory_of_ids_are_bounded_and_nothing_is_lost() {
     assert_eq!((merger.take_due(millis(0)).len(), merger.held.len()), (990, 10));
 }
 
-/// One copy of an entry that reaches the merger: when, and which.
+/// Arrival time and id of one replica of an entry.
 type Arrival = (u64, u128);
 
-/// Three replicas that carry the same entries, each late by its own amounts, some of them with gaps; every entry is on one at least.
+/// Three replicas of the same entries, with different delays and some gaps. Every entry is on at least one.
 fn replicas() -> impl Strategy<Value = Vec<Arrival>> {
     let copies = prop::collection::vec(((0u64..100), (0u64..100), (0u64..100), 1u8..8), 1..200);
     copies.prop_map(|entries| {
@@ -101,7 +101,7 @@ proptest! {
         for now in 0..=end {
             while let Some((_, id)) = arrivals.next_if(|(at, _)| *at == now) {
                 all.insert(id);
-                // Entry n is of time 7n: delays stay below the window, so order can be kept whole.
+                // Entry n has timestamp 7n. Delays stay below the window, so the order can be fully restored.
                 merger.offer(entry(id as i64 * 7, id), millis(now));
             }
             let due = merger.next_due();
