@@ -45,7 +45,7 @@ fn logfmt_line(i: usize, out: &mut String) {
     .unwrap();
 }
 
-/// Query, and the rows it is asked of: JSON or logfmt.
+/// Name, query, and whether the input is JSON or logfmt.
 const CASES: [(&str, &str, bool); 15] = [
     ("count", r#"sum by (app) (rate({app="api"}[30s]))"#, true),
     ("absent_substring", r#"sum by (app) (rate({app="api"} |= "no such needle" [30s]))"#, true),

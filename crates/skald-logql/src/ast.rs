@@ -1,4 +1,4 @@
-//! What a LogQL text says, as types. Built by [`crate::parse()`], printed by `Display` in Loki's canonical form.
+//! The LogQL syntax tree. Built by [`crate::parse()`]; `Display` prints Loki's canonical form.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ pub enum Expr {
     Metric(MetricExpr),
 }
 
-/// A stream selector and the stages that its entries pass.
+/// A stream selector and its pipeline stages.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogExpr {
-    /// All must hold.
+    /// All must match.
     pub matchers: Vec<Matcher>,
     /// In the order written.
     pub stages: Vec<Stage>,
@@ -51,7 +51,7 @@ pub enum Stage {
         strict: bool,
         /// Keep keys without a value.
         keep_empty: bool,
-        /// What to take; empty means everything.
+        /// The keys to extract; empty means all.
         extractions: Vec<Extraction>,
     },
     /// `| regexp "…"`
@@ -102,13 +102,13 @@ pub enum LineOp {
 /// What a line filter looks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LineOperand {
-    /// A text, regular expression or pattern, by the operator.
+    /// A string, regular expression or pattern, depending on the operator.
     Text(String),
     /// `ip("…")`
     Ip(String),
 }
 
-/// `name="expression"` of `json` and `logfmt`; a bare name means itself.
+/// A `name="expression"` argument of `json` or `logfmt`. A bare name is its own expression.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Extraction {
     /// Label to set.
@@ -195,7 +195,7 @@ pub enum CompareOp {
     LessOrEqual,
 }
 
-/// An expression that gives numbers.
+/// An expression that evaluates to numbers.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MetricExpr {
     /// `rate({…}[5m])`
@@ -306,7 +306,7 @@ pub enum VectorOp {
     SortDesc,
 }
 
-/// Two expressions and what joins them.
+/// A binary operation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BinaryExpr {
     pub op: BinaryOp,
@@ -320,20 +320,20 @@ pub struct BinaryExpr {
 /// How series of two sides are paired.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VectorMatching {
-    /// Whether `labels` are the ones to pair on, instead of the ones to ignore.
+    /// True for `on`, false for `ignoring`.
     pub on: bool,
     /// `on (…)` or `ignoring (…)`.
     pub labels: Vec<String>,
-    /// Which side may have many partners.
+    /// Which side is the "many" side of the match.
     pub group: MatchGroup,
-    /// Labels taken from the one side.
+    /// Labels copied from the "one" side.
     pub include: Vec<String>,
 }
 
-/// Which side may have many partners.
+/// Which side is the "many" side of the match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MatchGroup {
-    /// None.
+    /// Neither.
     #[default]
     OneToOne,
     /// `group_left`
@@ -368,7 +368,7 @@ pub struct LabelReplace {
     pub dst: String,
     /// Its new value, with `$1` for what the regex captured.
     pub replacement: String,
-    /// Label looked at.
+    /// Source label.
     pub src: String,
     /// Anchored regular expression.
     pub regex: String,

@@ -1,6 +1,6 @@
 //! The canonical text of a query: `Display` of every node, as Loki prints it.
 //!
-//! Not everything survives: sizes are rounded, `vector` has six decimals, and where a range stood among the stages is forgotten.
+//! This is lossy: sizes are rounded, `vector` has six decimals, and the position of a range among the stages is not kept.
 
 mod names;
 mod pretty;
@@ -258,7 +258,7 @@ impl Display for BinaryOp {
     }
 }
 
-/// With the blank before it; a blank too many where nothing is grouped.
+/// Includes a leading space, and also a trailing one if there is no group modifier.
 impl Display for VectorMatching {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         if !self.on && self.labels.is_empty() && self.group == MatchGroup::OneToOne {

@@ -1,4 +1,4 @@
-//! Layouts of times as Go writes them: as the reference time Mon Jan 2 15:04:05 MST 2006 would be written.
+//! Go time layouts, which are written in terms of the reference time Mon Jan 2 15:04:05 MST 2006.
 
 mod elements;
 mod format;
@@ -13,25 +13,25 @@ use elements::{Element, chunks};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use std::sync::LazyLock;
 
-/// The zones that this program brings along, so that the machine it runs on does not matter.
+/// The bundled time zone database, so that results do not depend on the host.
 static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
 
 const MONTHS: [&str; 12] =
     ["January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December"];
 const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
-/// The zone of a name of the IANA database (`Europe/Berlin`), if there is one.
+/// Looks up an IANA time zone such as `Europe/Berlin`.
 pub fn zone(name: &str) -> Option<TimeZone> {
     ZONES.get(name).ok()
 }
 
-/// A layout, ready to read times with.
+/// A compiled layout for parsing times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
     chunks: Vec<Chunk>,
 }
 
-/// A text of a layout and the element behind it.
+/// Literal text and the element after it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Chunk {
     text: String,
@@ -41,7 +41,7 @@ struct Chunk {
 }
 
 impl Layout {
-    /// Any text is a layout: what is no element stands for itself.
+    /// Any string is a valid layout. Text that is not an element is literal.
     pub fn new(layout: &str) -> Self {
         let mut all = Vec::new();
         chunks(layout, |text, element| all.push(Chunk { text: text.to_owned(), element, before_fraction: false }));
@@ -51,14 +51,14 @@ impl Layout {
         Layout { chunks: all }
     }
 
-    /// Whether times of this layout say their offset from UTC.
+    /// Whether the layout includes a UTC offset.
     pub fn has_offset(&self) -> bool {
         self.chunks.iter().any(|chunk| matches!(chunk.element, Some(Element::Offset { .. })))
     }
 
-    /// Reads a whole text, by the rules of Go's `time.Parse`; `None` when it is no such time.
+    /// Parses all of `text` by the rules of Go's `time.Parse`. `None` if it does not match.
     ///
-    /// That a day lies in its month is for [`Reading::timestamp`] to find out, since the layout may have no year.
+    /// The day of the month is validated by [`Reading::timestamp`], because the layout may have no year.
     pub fn read<'t>(&self, text: &'t str) -> Option<Reading<'t>> {
         let mut reader = reading::Reader::new(text);
         for chunk in &self.chunks {

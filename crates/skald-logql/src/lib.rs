@@ -1,6 +1,6 @@
-//! LogQL: text to [`ast`], to a checked [`plan`], to an answer over batches of columns ([`exec`]).
+//! LogQL: parses text into an [`ast`], checks it into a [`plan`], and evaluates that over column batches ([`exec`]).
 //!
-//! Pure: it knows columns, not where they are stored; bytes and time are arguments.
+//! The crate is pure. It works on columns without knowing where they are stored, and takes bytes and time as arguments.
 
 pub mod ast;
 pub mod exec;

@@ -1,4 +1,4 @@
-//! LogQL text to [`ast`](crate::ast): the whole grammar, checked, with Loki's error texts.
+//! Parses and validates LogQL into an [`ast`](crate::ast). Covers the whole grammar and uses Loki's error messages.
 
 mod check;
 mod filter;
@@ -14,26 +14,26 @@ mod token;
 use crate::ast::{Expr, Matcher};
 use skald_model::ErrorKind;
 
-/// Texts of this many bytes and more are refused.
+/// Queries of this length or longer are rejected.
 pub const TEXT_BYTES_MAX: usize = 131_072;
 /// How deep parentheses, functions and operators of a metric query may nest.
 pub const METRIC_DEPTH_MAX: usize = 128;
 /// How deep conditions of one label filter may nest; a chain of conditions nests as deep as it is long.
 pub const FILTER_DEPTH_MAX: usize = 500;
 
-/// Why a text is no query.
+/// Why a query failed to parse.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("parse error {place}: {message}", place = self.place())]
 pub struct ParseError {
-    /// Line from 1; 0 where none is known.
+    /// 1-based; 0 if unknown.
     pub line: usize,
-    /// Column in characters from 1; 0 where none is known.
+    /// 1-based, in characters; 0 if unknown.
     pub column: usize,
     pub message: String,
 }
 
 impl ParseError {
-    /// An error of the whole text.
+    /// An error without a position.
     pub fn new(message: impl Into<String>) -> Self {
         ParseError { line: 0, column: 0, message: message.into() }
     }
@@ -42,7 +42,6 @@ impl ParseError {
         ParseError { line: at.line, column: at.column, message: message.into() }
     }
 
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
@@ -55,10 +54,10 @@ impl ParseError {
     }
 }
 
-/// Why a text is no plain selector.
+/// Why the input is not a plain selector.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MatchersError {
-    /// Not even a query.
+    /// Not a valid query.
     #[error(transparent)]
     Parse(#[from] ParseError),
     /// A query that does more than select streams.
@@ -67,7 +66,6 @@ pub enum MatchersError {
 }
 
 impl MatchersError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Parse(err) => err.kind(),
@@ -76,22 +74,22 @@ impl MatchersError {
     }
 }
 
-/// Reads a query.
+/// Parses a query.
 ///
-/// What only compiling a stage can tell (the regular expression of a line filter, a template, an address, a path) is not checked here.
+/// Line filter regexes, templates, IP addresses and paths are not checked until their stage is compiled.
 ///
 /// # Errors
-/// The first thing wrong, in Loki's words.
+/// The first error, with Loki's message.
 pub fn parse(text: &str) -> Result<Expr, ParseError> {
     let expr = read(text)?;
     check::selectors(&expr)?;
     Ok(expr)
 }
 
-/// Reads a selector without stages. With `allow_all` it may mean every stream, as `{}` does.
+/// Parses a selector without stages. With `allow_all` it may match every stream, as `{}` does.
 ///
 /// # Errors
-/// As [`parse`], or that there is more than a selector.
+/// Same as [`parse`], or if the input is more than a selector.
 pub fn parse_matchers(text: &str, allow_all: bool) -> Result<Vec<Matcher>, MatchersError> {
     let expr = read(text)?;
     if !allow_all {
@@ -103,7 +101,7 @@ pub fn parse_matchers(text: &str, allow_all: bool) -> Result<Vec<Matcher>, Match
     }
 }
 
-/// Reads a query whose selectors may mean every stream.
+/// Parses a query, allowing selectors that match every stream.
 pub(crate) fn read(text: &str) -> Result<Expr, ParseError> {
     if text.len() >= TEXT_BYTES_MAX {
         return Err(ParseError::new(format!("input size too long ({} > {TEXT_BYTES_MAX})", text.len())));
@@ -113,7 +111,7 @@ pub(crate) fn read(text: &str) -> Result<Expr, ParseError> {
 
 /// Reads a selector as [`Selector`](crate::exec::Selector) writes it.
 ///
-/// It is from a query that was checked: its regular expressions are not judged again, and escapes may have made it longer than a query may be.
+/// It comes from a validated query, so its regular expressions are not checked again. Escaping may have pushed it over the length limit.
 pub(crate) fn read_selector(text: &str) -> Result<Vec<Matcher>, ParseError> {
     let mut parser = parser::Parser::of_checked(text);
     let matchers = parser.selector()?;

@@ -1,6 +1,5 @@
-//! Patterns: plain text with `<name>` between, of the `pattern` stage and of pattern line filters.
+//! The syntax of the `pattern` stage and of pattern line filters: literal text with `<name>` captures.
 
-/// A part of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Part<'a> {
     /// Plain text, not empty.
@@ -9,7 +8,7 @@ pub(crate) enum Part<'a> {
     Capture(&'a str),
 }
 
-/// Reads a pattern. What stands in `<>` and is no name is plain text; no two literals follow each other.
+/// Parses a pattern. Anything in `<>` that is not a name is literal. The result has no adjacent literals.
 pub(crate) fn parts(text: &str) -> Vec<Part<'_>> {
     let mut parts = Vec::new();
     let (mut literal_from, mut at) = (0, 0);

@@ -1,7 +1,7 @@
-//! Go's regular expressions on Rust's engine: the same texts are accepted, refused with the same words, and match the same.
+//! Go regular expressions on Rust's engine, with the same syntax, error messages and matches.
 //!
-//! [`translate()`] reads the Go syntax and writes the Rust one; where they differ in meaning (`\d`, `\w`, `\s` and `\b` know only ASCII
-//! in Go; `{,3}` and `[a&&b]` are plain characters) the translation says it in full.
+//! [`translate()`] converts Go syntax to Rust syntax and spells out constructs whose meaning differs. In Go, `\d`, `\w`, `\s` and `\b` are
+//! ASCII-only, and `{,3}` and `[a&&b]` have no special operators.
 
 mod class;
 mod cost;
@@ -21,11 +21,11 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use regex_syntax::hir::{Hir, HirKind, Look};
 use std::sync::LazyLock;
 
-/// Bytes that one compiled program may take.
+/// Maximum size of a compiled program, in bytes.
 const COMPILED_SIZE_MAX: usize = 10 << 20;
-/// Bytes of programs, and of their texts, that are kept for the next query. Dashboards ask the same again, and to compile takes longer than many answers.
+/// Size of the cache of programs and their patterns. Dashboards repeat queries, and compiling often takes longer than the query itself.
 const KEPT_BYTES: u64 = 16 << 20;
-/// A program is kept if it fits into one of these sizes, and counts as that: the engine does not tell how large one is.
+/// A program is cached if it fits one of these sizes, and is charged that size, because the engine does not report the real one.
 const KEPT_SIZES: [usize; 2] = [128 << 10, 2 << 20];
 static PROGRAMS: LazyLock<Cache<String, Program, Size>> = LazyLock::new(|| {
     // One shard: a program that is larger than its shard would not be kept.
@@ -36,7 +36,7 @@ static PROGRAMS: LazyLock<Cache<String, Program, Size>> = LazyLock::new(|| {
 /// How deep groups may nest; more is "expression nests too deeply".
 const NEST_MAX: u32 = 250;
 
-/// How a pattern is to be taken as a whole.
+/// Options for a whole pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags {
     /// Whether it must match the whole text.
@@ -46,11 +46,11 @@ pub struct Flags {
 }
 
 impl Flags {
-    /// How stream selectors and the matchers of `drop` and `keep` take a pattern.
+    /// For stream selectors and the matchers of `drop` and `keep`.
     pub const SELECTOR: Flags = Flags { anchored: true, dot_matches_newline: true };
-    /// How label filters and `label_replace` take a pattern.
+    /// For label filters and `label_replace`.
     pub const WHOLE: Flags = Flags { anchored: true, dot_matches_newline: false };
-    /// How line filters and the `regexp` stage take a pattern.
+    /// For line filters and the `regexp` stage.
     pub const SEARCH: Flags = Flags { anchored: false, dot_matches_newline: false };
 
     fn wrap(self, translated: &str) -> String {
@@ -81,10 +81,10 @@ impl Weighter<String, Program> for Size {
 /// Compiles a Go pattern for search in bytes.
 ///
 /// # Errors
-/// [`RegexError`] in Go's words; also when the compiled program would pass 10 MiB.
+/// [`RegexError`] with Go's message, including when the compiled program would exceed 10 MiB.
 pub fn compile(pattern: &str, flags: Flags) -> Result<Regex, RegexError> {
     let whole = flags.wrap(&translate(pattern)?);
-    // The memory with which a program searches belongs to each clone, so none is kept.
+    // Each clone has its own search memory, so the cache holds none of it.
     if let Some(kept) = PROGRAMS.get(&whole) {
         return Ok(kept.regex);
     }
@@ -97,7 +97,7 @@ pub fn compile(pattern: &str, flags: Flags) -> Result<Regex, RegexError> {
     build(&whole, COMPILED_SIZE_MAX).map_err(|_| RegexError::TooLarge(pattern.to_owned()))
 }
 
-/// Whether [`compile`] has the program of a pattern at hand.
+/// Whether [`compile`] has this pattern cached.
 pub(crate) fn is_kept(pattern: &str, flags: Flags) -> bool {
     translate(pattern).is_ok_and(|translated| PROGRAMS.peek(&flags.wrap(&translated)).is_some())
 }
@@ -106,28 +106,28 @@ fn build(whole: &str, size_max: usize) -> Result<Regex, ::regex::Error> {
     ::regex::bytes::RegexBuilder::new(whole).size_limit(size_max).dfa_size_limit(COMPILED_SIZE_MAX).nest_limit(NEST_MAX).build()
 }
 
-/// The matches in a text, one after the other.
+/// Iterates over the matches in `text`.
 ///
-/// Go looks for the next from character to character. The engine, which knows only bytes, finds empty ones inside of characters too.
+/// Go advances by character. The byte-based engine also finds empty matches inside characters, which are filtered out.
 pub fn matches_in<'a>(regex: &'a Regex, text: &'a str) -> impl Iterator<Item = Match<'a>> {
     regex.find_iter(text.as_bytes()).filter(|found| text.is_char_boundary(found.start()))
 }
 
-/// As [`matches_in`], with what each group matched.
+/// Like [`matches_in`], with capture groups.
 pub fn captures_in<'a>(regex: &'a Regex, text: &'a str) -> impl Iterator<Item = Captures<'a>> {
     regex.captures_iter(text.as_bytes()).filter(|found| found.get(0).is_some_and(|whole| text.is_char_boundary(whole.start())))
 }
 
-/// What a Go pattern means, for those who look for literals in it.
+/// Parses a Go pattern into HIR, for literal extraction.
 ///
 /// # Errors
-/// [`RegexError`] in Go's words.
+/// [`RegexError`] with Go's message.
 pub fn parse(pattern: &str, flags: Flags) -> Result<Hir, RegexError> {
     let whole = flags.wrap(&translate(pattern)?);
     regex_syntax::ParserBuilder::new().utf8(false).nest_limit(NEST_MAX).build().parse(&whole).map_err(|err| refused(pattern, &err))
 }
 
-/// What Rust's parser still refuses in a translated pattern.
+/// Converts an error from Rust's parser on a translated pattern.
 fn refused(pattern: &str, err: &regex_syntax::Error) -> RegexError {
     match err {
         regex_syntax::Error::Parse(err) if matches!(err.kind(), regex_syntax::ast::ErrorKind::NestLimitExceeded(_)) => {
@@ -137,7 +137,7 @@ fn refused(pattern: &str, err: &regex_syntax::Error) -> RegexError {
     }
 }
 
-/// Whether the empty text is a whole match.
+/// Whether the pattern matches the empty string.
 pub fn matches_empty(hir: &Hir) -> bool {
     match hir.kind() {
         HirKind::Empty => true,

@@ -1,7 +1,7 @@
 //! Go's text templates over the labels of one entry: `line_format` and `label_format` of LogQL, and the templates of an agent's stages.
 //!
-//! The syntax tree is gotmpl's; evaluation is here, because it must say where it fails as Go does, takes missing labels for empty
-//! ones, and has to be bounded.
+//! Parsing is done by gotmpl. Evaluation is our own because it must report error positions as Go does, treat missing labels as empty, and
+//! enforce limits.
 
 mod agent;
 mod agent_lists;
@@ -33,44 +33,44 @@ use print::Printers;
 use std::collections::HashMap;
 use value::Value;
 
-/// Most bytes that one rendering gives, and that one function makes.
+/// Maximum output of one rendering or one function call.
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 
-/// What one rendering may cost: bytes of texts that functions take and give, and as much for other things as they take longer.
+/// Work limit per rendering, measured in bytes of function input and output. Other operations are charged by their relative time.
 const WORK_MAX: usize = 16 << 20;
 
-/// What it costs to compile a pattern that is not written out.
+/// The cost of compiling a pattern that is not a literal.
 const PATTERN_WORK: usize = 1 << 20;
 
-/// How many patterns of a template are compiled beforehand; further ones are each time.
+/// Maximum number of precompiled patterns per template. Any others are compiled on each use.
 const COMPILED_MAX: usize = 8;
 
 /// Which functions a template may call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Dialect {
-    /// Those of LogQL.
+    /// The LogQL functions.
     #[default]
     LogQl,
-    /// Those of LogQL, and those that the stages of an agent have beside them. Of one name the agent's.
+    /// The LogQL functions plus the agent's, which take precedence.
     Agent,
-    /// Those of LogQL, and those that Prometheus has for alerts; with `$labels`, `$value`, `$externalLabels` and `$externalURL`.
+    /// The LogQL functions plus Prometheus's alert functions, with `$labels`, `$value`, `$externalLabels` and `$externalURL`.
     Alert,
 }
 
-/// What templates of alerts begin with.
+/// Prepended to alert templates.
 const ALERT_VARIABLES: &str =
     "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
 pub struct Template {
-    /// As errors name it.
+    /// The name used in errors.
     name: &'static str,
     source: String,
     main: ListNode,
     defines: HashMap<String, ListNode>,
     names: Names,
-    /// Of patterns that are written out.
+    /// Precompiled literal patterns.
     regexes: HashMap<String, Regex>,
-    /// What these cost.
+    /// Their total cost.
     regex_cost: usize,
     printers: Printers,
     dialect: Dialect,
@@ -82,30 +82,30 @@ impl std::fmt::Debug for Template {
     }
 }
 
-/// What a template is rendered for.
+/// The input for rendering a template.
 #[derive(Debug, Clone, Copy)]
 pub struct Subject<'a> {
-    /// What `__line__` gives.
+    /// The value of `__line__`.
     pub line: &'a [u8],
-    /// What `__timestamp__` gives, in nanoseconds since 1970.
+    /// The value of `__timestamp__`, in Unix nanoseconds.
     pub timestamp: i64,
-    /// What `now` gives, in nanoseconds since 1970.
+    /// The value of `now`, in Unix nanoseconds.
     pub now: i64,
-    /// At least those that [`Template::fields`] lists.
+    /// Must include the labels in [`Template::fields`].
     pub labels: &'a LabelMap,
 }
 
-/// Labels as templates see them: what is missing is empty.
+/// Labels for templates. Missing labels read as empty.
 #[derive(Debug, Clone)]
 pub struct LabelMap(Value);
 
 impl LabelMap {
-    /// Of names and values; of a name that comes twice the last value stays.
+    /// For duplicate names, the last value wins.
     pub fn new<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         LabelMap(Value::labels(pairs))
     }
 
-    /// What templates of an alert see.
+    /// The data for an alert template.
     pub fn of_alert(labels: &[(&str, &str)], value: f64, external_labels: &[(&str, &str)], external_url: &str) -> Self {
         LabelMap(Value::map([
             ("Labels", Value::labels(labels.iter().copied())),
@@ -117,10 +117,10 @@ impl LabelMap {
 }
 
 impl Template {
-    /// Compiles `source`; errors and renderings call it `name`.
+    /// Compiles `source`. `name` identifies it in compile and render errors.
     ///
     /// # Errors
-    /// The text for the user, in Go's words.
+    /// A message for the user, worded as in Go.
     pub fn compile(name: &'static str, source: &str, dialect: Dialect) -> Result<Self, String> {
         let failed = |line: usize, message: &str| format!("template: {name}:{line}: {message}");
         let of_library = |error: TemplateError| match error {
@@ -164,12 +164,12 @@ impl Template {
         Ok(Template { name, source: source.to_owned(), main, defines: bodies, names, regexes, regex_cost, printers, dialect })
     }
 
-    /// What its compiled patterns cost, in the measure of [`regex::cost`].
+    /// The total [`regex::cost`] of its precompiled patterns.
     pub(crate) fn regex_cost(&self) -> usize {
         self.regex_cost
     }
 
-    /// Labels that it names.
+    /// The labels it refers to by name.
     pub fn fields(&self) -> &[String] {
         &self.names.fields
     }
@@ -179,7 +179,7 @@ impl Template {
         self.names.sees_all
     }
 
-    /// The label that it is, if it is no more than that.
+    /// The label name, if the template is just a single label.
     pub fn only_field(&self) -> Option<&str> {
         let [Node::Action(action)] = self.main.nodes.as_slice() else { return None };
         match self.names.fields.as_slice() {
@@ -188,7 +188,7 @@ impl Template {
         }
     }
 
-    /// The text that it is, if it is no more than that.
+    /// The text, if the template is just literal text.
     pub fn only_text(&self) -> Option<&str> {
         match self.main.nodes.as_slice() {
             [] => Some(""),
@@ -207,10 +207,10 @@ impl Template {
         self.names.sees_clock
     }
 
-    /// Renders it, within bounds of memory and work.
+    /// Renders the template within the memory and work limits.
     ///
     /// # Errors
-    /// The text for the user, in Go's words.
+    /// A message for the user, worded as in Go.
     pub fn render(&self, subject: Subject<'_>) -> Result<String, String> {
         eval::render(self, subject, None)
     }

@@ -2,29 +2,29 @@ use skald_model::{Column, Labels, Rows};
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// A run of rows of one stream, as columns that somebody else holds.
+/// A run of rows from one stream, as borrowed columns.
 ///
 /// Row `i` of the batch is row `column_offset + i` of each column.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch<'a> {
     /// Labels of the stream.
     pub labels: &'a Labels,
-    /// Nanoseconds since 1970 of each row; their number is the number of rows.
+    /// One per row, in Unix nanoseconds.
     pub timestamps: &'a [i64],
-    /// Lines, where [`Needs::lines`](super::Needs::lines) asks for them.
+    /// Present if [`Needs::lines`](super::Needs::lines) requires them.
     pub lines: Option<Lines<'a>>,
-    /// What stages read in place of `lines`, where the [`Reduction`](super::Reduction) of the pipeline allows it.
+    /// Read by stages instead of `lines`, if the pipeline's [`Reduction`](super::Reduction) allows it.
     pub reduced: Option<ReducedLines<'a>>,
-    /// Structured metadata; a row without a name has the empty value.
+    /// Structured metadata. A missing value is empty.
     pub columns: &'a [Column],
-    /// Row of the columns that is the batch's first.
+    /// Index of the batch's first row in the columns.
     pub column_offset: usize,
 }
 
-/// Lines of a batch, end to end.
+/// The concatenated lines of a batch.
 #[derive(Debug, Clone, Copy)]
 pub struct Lines<'a> {
-    /// All lines, nothing between them. May be empty where only lengths are needed.
+    /// All lines, without separators. May be empty if only lengths are needed.
     pub bytes: &'a [u8],
     /// Where the first line begins.
     pub start: u32,
@@ -36,7 +36,7 @@ pub struct Lines<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct ReducedLines<'a> {
     pub distinct: Lines<'a>,
-    /// By row, the number of its line.
+    /// For each row, its index in `distinct`.
     pub ids: &'a [u32],
 }
 
@@ -92,12 +92,11 @@ impl<'a> Batch<'a> {
         self.timestamps.len()
     }
 
-    /// Whether there is no row.
     pub fn is_empty(&self) -> bool {
         self.timestamps.is_empty()
     }
 
-    /// Line of `row`, empty without lines or where only their lengths are known.
+    /// The line of `row`. Empty if the batch has no lines, or only their lengths.
     #[inline]
     pub(crate) fn line(&self, row: usize) -> &'a [u8] {
         if let Some(ReducedLines { distinct, ids }) = &self.reduced {
@@ -107,12 +106,12 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Which rows of a batch are still in.
+/// The selected rows of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Selection {
     /// Every row.
     All,
-    /// These rows, ascending, each once.
+    /// Row indices, sorted and unique.
     Rows(Vec<u32>),
 }
 
@@ -125,7 +124,7 @@ impl Selection {
         }
     }
 
-    /// Whether no row of a batch of `len` rows is in.
+    /// Whether no row is selected in a batch of `len` rows.
     pub fn is_empty(&self, len: usize) -> bool {
         self.len(len) == 0
     }
@@ -168,7 +167,7 @@ impl Selection {
     }
 }
 
-/// What a batch cost and gave.
+/// Processing statistics for a batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stats {
     pub rows: u64,
@@ -179,7 +178,6 @@ pub struct Stats {
 }
 
 impl Stats {
-    /// Adds what another batch cost and gave.
     pub fn add(&mut self, other: Stats) {
         self.rows += other.rows;
         self.matched += other.matched;
@@ -187,7 +185,7 @@ impl Stats {
     }
 }
 
-/// Bytes as text; what is not UTF-8 becomes U+FFFD.
+/// Decodes UTF-8, replacing invalid bytes with U+FFFD.
 pub(crate) fn text(bytes: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
 }

@@ -38,7 +38,7 @@ fn is_comparison(op: BinaryOp) -> bool {
     matches!(op, Equal | NotEqual | Greater | GreaterOrEqual | Less | LessOrEqual)
 }
 
-/// What a pair of values gives; a comparison that filters keeps `kept`.
+/// Applies `op` to two values. A filtering comparison returns `kept` if it holds.
 fn combine(op: BinaryOp, return_bool: bool, left: f64, right: f64, kept: f64) -> Option<f64> {
     let value = apply(op, left, right);
     if is_comparison(op) && !return_bool { (value == 1.0).then_some(kept) } else { Some(value) }
@@ -52,7 +52,7 @@ pub(crate) fn mean_step(mean: f64, value: f64, count: u64) -> f64 {
     mean + (value - mean) / count as f64
 }
 
-/// A number with each sample; `number_left` says on which side the number stands. Filters keep the sample's value.
+/// Applies `op` to a scalar and each sample. `number_left` puts the scalar on the left. Filtering comparisons keep the sample's value.
 pub(crate) fn apply_scalar(op: BinaryOp, return_bool: bool, number: f64, number_left: bool, mut vectors: StepVectors) -> StepVectors {
     let value = |sample: f64| {
         let (left, right) = if number_left { (number, sample) } else { (sample, number) };
@@ -67,7 +67,7 @@ pub(crate) fn apply_scalar(op: BinaryOp, return_bool: bool, number: f64, number_
 /// Pairs the series of two sides at each step.
 ///
 /// # Errors
-/// [`EvalError::Matching`] when pairs are not unique where they must be, [`EvalError::Interrupted`].
+/// [`EvalError::Matching`] if a match that must be unique is not, or [`EvalError::Interrupted`].
 pub(crate) fn join(
     op: BinaryOp,
     return_bool: bool,
@@ -83,7 +83,7 @@ pub(crate) fn join(
     if matches!(op, BinaryOp::And | BinaryOp::Or | BinaryOp::Unless) {
         return join_sets(op, left, right, &left_keys, &right_keys, account);
     }
-    // The many side is walked, the one side looked up.
+    // Iterate over the "many" side and look up the "one" side.
     let swapped = matching.group == MatchGroup::Right;
     let (many, one) = if swapped { (right, left) } else { (left, right) };
     let (many_keys, one_keys) = if swapped { (right_keys, left_keys) } else { (left_keys, right_keys) };
@@ -110,7 +110,7 @@ struct Join<'a> {
     many: &'a StepVectors,
     one: &'a StepVectors,
     outputs: Interner,
-    /// Output series by series of both sides.
+    /// Maps each pair of input series to its output series.
     pairs: FxHashMap<(u32, u32), u32>,
 }
 

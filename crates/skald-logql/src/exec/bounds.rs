@@ -1,16 +1,16 @@
 use super::error::EvalError;
 use std::cell::Cell;
 
-/// What bounds a computation that may be long or large.
+/// Limits the time and memory of a computation.
 pub trait Bounds {
-    /// Called every few thousand values with the bytes that the computation holds by now, about, beside what it was given.
+    /// Called every few thousand values with the computation's approximate memory use, excluding its input.
     ///
     /// # Errors
-    /// [`EvalError::Interrupted`] when it is to end.
+    /// [`EvalError::Interrupted`] if the computation must stop.
     fn check(&self, held_bytes: usize) -> Result<(), EvalError>;
 }
 
-/// Nothing bounds the computation.
+/// No limits.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unbounded;
 
@@ -20,7 +20,7 @@ impl Bounds for Unbounded {
     }
 }
 
-/// Adds up what the steps of one computation hold.
+/// Tracks the total memory use of a computation.
 pub(crate) struct Account<'a> {
     bounds: &'a dyn Bounds,
     held: Cell<usize>,
@@ -31,7 +31,7 @@ impl<'a> Account<'a> {
         Account { bounds, held: Cell::new(0) }
     }
 
-    /// Checks with `more` bytes beside what is held.
+    /// Checks the bounds with `more` bytes on top of the current total.
     pub(crate) fn check(&self, more: usize) -> Result<(), EvalError> {
         self.bounds.check(self.held.get() + more)
     }

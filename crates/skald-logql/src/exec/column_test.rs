@@ -3,14 +3,14 @@ use super::label_filter::{Condition, Test, Verdict};
 use super::row::{ERROR, ERROR_DETAILS, EXTRACTED};
 use skald_model::Column;
 
-/// A condition that columns and stream labels decide, with the answer for each dictionary word worked out once.
+/// A condition that needs only columns and stream labels. It is evaluated once per dictionary word.
 pub(crate) enum ColumnTest<'a> {
     Constant(bool),
     Words {
         ids: &'a [u32],
         verdicts: Vec<bool>,
     },
-    /// Metadata of one name stands in these columns, in at most one of them for a row.
+    /// The columns for one metadata name. Each row has a value in at most one of them.
     Values {
         columns: Vec<&'a Column>,
         test: &'a Test,
@@ -20,7 +20,7 @@ pub(crate) enum ColumnTest<'a> {
 }
 
 impl<'a> ColumnTest<'a> {
-    /// `None` when the condition may mark entries with errors, or see one.
+    /// `None` if the condition may set or read an entry's error.
     pub(crate) fn new(condition: &'a Condition, batch: &Batch<'a>) -> Option<Self> {
         Some(match condition {
             Condition::And(a, b) => match (Self::new(a, batch)?, Self::new(b, batch)?) {

@@ -1,14 +1,14 @@
 use regex::bytes::Regex;
 use std::sync::LazyLock;
 
-/// An escape sequence of terminals: its start, then a text up to the bell, or numbers and a final character.
+/// A terminal escape sequence: the introducer, then either text ending in BEL, or numbers and a final character.
 static SEQUENCE: LazyLock<Regex> = LazyLock::new(|| {
     let text = r"(?:[0-9A-Za-z]*(?:;[0-9A-Za-z]*)*)?\x07";
     let numbers = r"(?:[0-9]{1,4}(?:;[0-9]{0,4})*)?[0-9A-PRZcf-nqrty=><~]";
     Regex::new(&format!(r"[\x1b\u{{9b}}][\[\]()#;?]*(?:{text}|{numbers})")).expect("the pattern is fixed")
 });
 
-/// Writes `line` without escape sequences to `out`; says whether there were any.
+/// Writes `line` to `out` without escape sequences. Returns whether there were any.
 pub fn decolorize(line: &[u8], out: &mut Vec<u8>) -> bool {
     out.clear();
     let mut from = 0;

@@ -1,4 +1,4 @@
-/// Order in which lines are taken and given.
+/// The order in which lines are read and returned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Direction {
     /// Oldest first.

@@ -3,29 +3,28 @@ use crate::ast::{Expr, Stage};
 use crate::parse::{ParseError, read};
 use skald_model::ErrorKind;
 
-/// A selector with line filters, for entries that are looked at one by one.
+/// A selector with line filters, for matching individual entries.
 #[derive(Debug)]
 pub struct EntrySelector {
     labels: Selector,
     lines: Vec<LineMatcher>,
 }
 
-/// Why a text is no selector with line filters.
+/// Why the input is not a selector with line filters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EntrySelectorError {
-    /// Not even a query.
+    /// Not a valid query.
     #[error(transparent)]
     Parse(#[from] ParseError),
     /// A query with other stages.
     #[error("only label matchers and line filters are supported")]
     NotFilters,
-    /// A regular expression, pattern or address that is none.
+    /// An invalid regular expression, pattern or IP address.
     #[error("{0}")]
     Filter(String),
 }
 
 impl EntrySelectorError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Parse(err) => err.kind(),
@@ -35,7 +34,7 @@ impl EntrySelectorError {
 }
 
 impl EntrySelector {
-    /// Compiles `{a="b"} |= "c"`; the matchers may all hold for entries without labels, as those of `{}` do.
+    /// Compiles `{a="b"} |= "c"`. Selectors that match everything, such as `{}`, are allowed.
     ///
     /// # Errors
     /// [`EntrySelectorError`].
@@ -53,7 +52,7 @@ impl EntrySelector {
         })
     }
 
-    /// Whether an entry with these labels and this line is meant; a label that there is not counts as the empty text.
+    /// Whether an entry matches. A missing label counts as the empty string.
     pub fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>, line: &str) -> bool {
         let holds = |(at, name): (usize, &str)| self.labels.matcher_matches(at, label(name).unwrap_or_default());
         self.labels.matchers().iter().map(|matcher| matcher.name.as_str()).enumerate().all(holds)

@@ -1,9 +1,9 @@
 use skald_model::ErrorKind;
 
-/// Why a query that was planned has no answer.
+/// An error while evaluating a planned query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// A sample's labels carry an error that no filter took away.
+    /// A sample has an error label that was not filtered out.
     #[error(
         "pipeline error: '{error}' for series: '{series}'.\nUse a label filter to intentionally skip this error. (e.g | __error__!=\"{error}\").\n\
          To skip all potential errors you can match empty errors.(e.g __error__=\"\")\n\
@@ -26,20 +26,19 @@ pub enum EvalError {
         "the query needs more than {max} {what} in memory; reduce the time range, enlarge the step or add more specific stream selectors"
     )]
     TooLarge {
-        /// What there is too much of.
+        /// The kind of value that exceeded the limit.
         what: &'static str,
         max: usize,
     },
-    /// Nobody waits for the result any more, or it would take more memory than it may; who bounds the computation knows which.
+    /// The query was cancelled or exceeded its memory limit. The `Bounds` implementation knows which.
     #[error("the evaluation was interrupted")]
     Interrupted,
-    /// Series of two sides cannot be paired.
+    /// Vector matching failed.
     #[error("{0}")]
     Matching(&'static str),
 }
 
 impl EvalError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Pipeline { .. } | Self::TooManySeries { .. } | Self::TooLarge { .. } => ErrorKind::InvalidInput,

@@ -5,11 +5,11 @@ use super::logfmt::{self, LogfmtBuffers};
 use super::pipeline::Hints;
 use super::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels};
 
-/// Whether a parser goes on.
+/// Whether a parser should continue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flow {
     Continue,
-    /// All that is needed was found, or the entry is out.
+    /// All required labels were found, or the entry was dropped.
     Stop,
 }
 
@@ -19,19 +19,19 @@ pub(crate) struct PutBuffers {
     value: Vec<u8>,
 }
 
-/// Takes what a parser reads and makes labels of it, under the rules about names that are taken.
+/// Turns a parser's output into labels, resolving name collisions.
 pub(crate) struct Extractor<'a> {
     row: &'a mut RowLabels,
     hints: &'a Hints,
     buffers: &'a mut PutBuffers,
     /// Required labels not found yet.
     missing: usize,
-    /// Whether a filter has put the entry out.
+    /// Whether a filter has dropped the entry.
     pub(crate) dropped: bool,
 }
 
 impl<'a> Extractor<'a> {
-    /// For one parser over one entry.
+    /// Creates an extractor for one parser and one entry.
     pub(crate) fn new(row: &'a mut RowLabels, hints: &'a Hints, buffers: &'a mut PutBuffers) -> Self {
         let missing = hints.required.as_ref().map_or(usize::MAX, Vec::len);
         Extractor { row, hints, buffers, missing, dropped: false }
@@ -39,18 +39,18 @@ impl<'a> Extractor<'a> {
 
     #[inline]
     fn is_required(&self, name: &[u8]) -> bool {
-        // Most names differ in the first byte, which needs no call.
+        // Most names differ in the first byte; checking it first avoids a call.
         let is_name = |n: &String| n.len() == name.len() && n.as_bytes().first() == name.first() && n.as_bytes() == name;
         self.hints.required.as_ref().is_none_or(|names| names.iter().any(is_name))
     }
 
-    /// Whether a label of this name, as the parser reads it, is of use.
+    /// Whether the query needs the label that the parser read as `name`.
     #[inline]
     pub(crate) fn wants(&self, name: &[u8]) -> bool {
         self.is_required(name)
     }
 
-    /// Whether a label whose name begins with `path` and `_` can be of use.
+    /// Whether the query may need a label that starts with `path` followed by `_`.
     #[inline]
     pub(crate) fn wants_prefix(&self, path: &[u8]) -> bool {
         let below = |name: &String| {
@@ -59,7 +59,7 @@ impl<'a> Extractor<'a> {
         self.hints.required.as_ref().is_none_or(|names| names.iter().any(below))
     }
 
-    /// Writes a label; the first of a name stays. What is not UTF-8, and U+FFFD, becomes a blank.
+    /// Sets a label; the first value for a name wins. Invalid UTF-8 and U+FFFD become spaces.
     pub(crate) fn put_text(&mut self, name: &[u8], value: &[u8]) -> Flow {
         if value.is_ascii() {
             return self.put(name, value);
@@ -73,12 +73,12 @@ impl<'a> Extractor<'a> {
         }
     }
 
-    /// Writes a label as it is; the first of a name stays.
+    /// Sets a label verbatim; the first value for a name wins.
     pub(crate) fn put(&mut self, name: &[u8], value: &[u8]) -> Flow {
         self.put_as(name, name, value)
     }
 
-    /// Writes a label that gets a suffix where `original` is the name of another.
+    /// Sets a label, adding the `_extracted` suffix if `original` collides with an existing label.
     pub(crate) fn put_as(&mut self, original: &[u8], name: &[u8], value: &[u8]) -> Flow {
         let mut longer = std::mem::take(&mut self.buffers.name);
         let name = if self.row.collides(original) {
@@ -101,7 +101,7 @@ impl<'a> Extractor<'a> {
         self.row.set_parsed(name, value);
         self.missing -= 1;
         let early = self.hints.early.iter().find(|(filtered, _)| filtered.as_bytes() == name);
-        // Under the names of errors a filter sees the error, whatever a parser wrote there.
+        // Filters on the error labels see the actual error, not the parsed value.
         let seen = match name {
             _ if name == ERROR.as_bytes() => self.row.error().unwrap_or_default().as_bytes(),
             _ if name == ERROR_DETAILS.as_bytes() => b"",
@@ -112,7 +112,7 @@ impl<'a> Extractor<'a> {
     }
 }
 
-/// Sets each label to the value at its path; labels without one are empty.
+/// Sets each label to the value at its path, or to empty if there is none.
 pub(crate) fn extract_paths(paths: &[(String, Vec<PathPart>)], line: &[u8], row: &mut RowLabels, buffers: &mut PutBuffers) {
     match line.first() {
         None => return,
@@ -127,7 +127,7 @@ pub(crate) fn extract_paths(paths: &[(String, Vec<PathPart>)], line: &[u8], row:
             row.set_error(JSON_ERROR, Some(details));
         }
         if found == Ok(false) {
-            // Another path of the same label may have led to a value.
+            // An earlier path for the same label may have found a value.
             if paths[..at].iter().all(|(other, _)| other != name) {
                 preset(row, name);
             }
@@ -138,7 +138,7 @@ pub(crate) fn extract_paths(paths: &[(String, Vec<PathPart>)], line: &[u8], row:
     }
 }
 
-/// Sets each label to the last value of its key; labels without one are empty.
+/// Sets each label to the last value of its key, or to empty if there is none.
 pub(crate) fn extract_keys(strict: bool, keys: &[(String, String)], line: &[u8], row: &mut RowLabels, buffers: &mut LogfmtBuffers) {
     keys.iter().for_each(|(name, _)| preset(row, name));
     let done = logfmt::each_pair(line, strict, buffers, |key, value| {
@@ -152,14 +152,14 @@ pub(crate) fn extract_keys(strict: bool, keys: &[(String, String)], line: &[u8],
     }
 }
 
-/// Makes a label that nothing else has empty.
+/// Sets a label to empty unless its name is taken.
 fn preset(row: &mut RowLabels, name: &str) {
     if !row.collides(name.as_bytes()) {
         row.set_parsed(name.as_bytes(), b"");
     }
 }
 
-/// Sets a label, under the longer name where its own is taken.
+/// Sets a label, adding the `_extracted` suffix if its name is taken.
 fn overwrite(row: &mut RowLabels, name: &str, value: &[u8]) {
     if row.collides(name.as_bytes()) {
         row.set_parsed(format!("{name}{EXTRACTED}").as_bytes(), value);

@@ -1,4 +1,4 @@
-//! Reads the fields of a line that nobody described: as JSON, else as logfmt, under the names that these parsers give in a query.
+//! Reads the fields of a line in an unknown format, trying JSON and then logfmt. Fields get the same names as in a query.
 
 use super::extract::{Extractor, PutBuffers};
 use super::json::{self, JsonBuffers};
@@ -9,7 +9,7 @@ use serde_json::Value;
 use skald_model::Labels;
 use std::collections::HashMap;
 
-/// What a line's fields were read by.
+/// The parser that read a line's fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FieldParser {
     /// `| json`
@@ -39,9 +39,9 @@ pub struct FieldReader {
 }
 
 impl FieldReader {
-    /// Calls `visit` with name and value of each field of `line`, an entry of `stream`; the parser that the line is for.
+    /// Calls `visit` with the name and value of each field in `line`, an entry of `stream`. Returns the parser used.
     ///
-    /// A line that is not wholly a JSON object is read as logfmt. A name that the stream has gets a suffix.
+    /// A line that is not a complete JSON object is read as logfmt. Names that collide with stream labels get a suffix.
     pub fn read(&mut self, stream: &Labels, line: &[u8], mut visit: impl FnMut(&str, &str)) -> FieldParser {
         let parser = self.parse(stream, line);
         self.row.for_each(|name, value, category| {
@@ -61,18 +61,18 @@ impl FieldReader {
         self.row.begin_next();
         let mut out = Extractor::new(&mut self.row, &self.hints, &mut self.put);
         let options = LogfmtOptions { strict: false, keep_empty: false };
-        // It does not fail where it is not strict.
+        // Non-strict parsing cannot fail.
         let _ = logfmt::extract(line, options, &mut self.logfmt, &mut out);
         FieldParser::Logfmt
     }
 }
 
-/// The member names that lead to the values of a JSON line, by the labels that `| json` gives them.
+/// Maps each label that `| json` extracts from a line to its key path.
 #[derive(Debug, Default)]
 pub struct JsonPaths(HashMap<Vec<u8>, Vec<String>>);
 
 impl JsonPaths {
-    /// Of a line that `| json` reads; none of other lines. Takes one walk through the line.
+    /// Collects the paths in one pass. Empty if the line is not JSON.
     pub fn of(line: &[u8]) -> Self {
         let mut paths = JsonPaths::default();
         let mut values = serde_json::Deserializer::from_slice(line).into_iter::<Value>();
@@ -82,13 +82,13 @@ impl JsonPaths {
         paths
     }
 
-    /// The way to the value that `| json` calls `name`.
+    /// The path of the value that `| json` extracts as `name`.
     pub fn get(&self, name: &str) -> Option<&[String]> {
         let base = || self.0.get(name.strip_suffix(super::row::EXTRACTED)?.as_bytes());
         self.0.get(name.as_bytes()).or_else(base).map(Vec::as_slice)
     }
 
-    /// Adds the texts, numbers and truth values below `value`; `label` is that of `value`, `path` the way there. Of one label the first stays.
+    /// Adds the strings, numbers and booleans under `value`, which has the given `label` and `path`. The first path for a label wins.
     fn add(&mut self, value: &Value, label: &mut Vec<u8>, path: &mut Vec<String>) {
         match value {
             Value::Object(members) => members.iter().for_each(|(key, member)| {

@@ -6,10 +6,10 @@ use crate::ast::LabelFormat;
 use crate::template::{Dialect, LabelMap, Subject, Template};
 use std::collections::HashSet;
 
-/// What a template reports that cannot be rendered.
+/// The error set when a template fails to render.
 const TEMPLATE_ERROR: &str = "TemplateFormatErr";
 
-/// An entry, as templates see it beside its labels.
+/// The parts of an entry that templates see in addition to its labels.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Origin<'a> {
     pub(crate) line: &'a [u8],
@@ -25,7 +25,7 @@ pub(crate) struct LineFormatter {
 }
 
 impl LineFormatter {
-    /// The error is the cause, for the user. `now` is what templates see as the current time.
+    /// `now` is the current time for templates. The error is a message for the user.
     pub(crate) fn compile(source: &str, now: i64) -> Result<Self, String> {
         let template = Template::compile("line", source, Dialect::LogQl).map_err(|error| format!("invalid line template: {error}"))?;
         Ok(LineFormatter { template, now })
@@ -35,7 +35,7 @@ impl LineFormatter {
         &self.template
     }
 
-    /// Writes the new line to `out`. False when there is none: the entry is marked and keeps its line.
+    /// Writes the new line to `out`. On failure, returns false and sets the entry's error; the line is unchanged.
     pub(crate) fn format(&self, entry: Origin<'_>, row: &mut RowLabels, out: &mut Vec<u8>) -> bool {
         out.clear();
         if let Some(field) = self.template.only_field() {
@@ -65,7 +65,7 @@ enum Item {
 }
 
 impl LabelFormatter {
-    /// The error is the cause, for the user. `now` is what templates see as the current time.
+    /// `now` is the current time for templates. The error is a message for the user.
     pub(crate) fn compile(formats: &[LabelFormat], now: i64) -> Result<Self, String> {
         let mut names = HashSet::new();
         for format in formats {
@@ -94,7 +94,7 @@ impl LabelFormatter {
         self.items.iter().filter_map(|item| if let Item::Render { template, .. } = item { Some(&**template) } else { None })
     }
 
-    /// Calls `visit` with each label that it sets or takes.
+    /// Calls `visit` with each label that this stage sets or removes.
     pub(crate) fn each_name(&self, visit: &mut impl FnMut(&str)) {
         for item in &self.items {
             match item {
@@ -107,7 +107,7 @@ impl LabelFormatter {
         }
     }
 
-    /// Renames and renders in order. Templates see the labels that the first of them saw.
+    /// Applies renames and templates in order. All templates see the labels as they were before the first template.
     pub(crate) fn format(&self, entry: Origin<'_>, row: &mut RowLabels) {
         let mut labels: Option<LabelMap> = None;
         for item in &self.items {
@@ -129,7 +129,7 @@ impl LabelFormatter {
     }
 }
 
-/// The labels that some of the templates can see.
+/// The labels that any of the templates can read.
 fn label_map<'t>(row: &RowLabels, templates: impl IntoIterator<Item = &'t Template> + Clone) -> LabelMap {
     let seen = |template: &Template| template.sees_all_labels();
     let mut pairs = Vec::new();

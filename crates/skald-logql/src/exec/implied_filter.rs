@@ -1,6 +1,6 @@
 use super::{Batch, LineMatcher};
 
-/// Lines that a label filter lets pass, where it is a parser that sets its labels.
+/// A line filter implied by a label filter on parsed labels.
 #[derive(Debug)]
 pub(crate) struct ImpliedFilter {
     /// Labels that the filter looks at.
@@ -10,13 +10,13 @@ pub(crate) struct ImpliedFilter {
 }
 
 impl ImpliedFilter {
-    /// The line filter, where nothing but parsers can set the labels.
+    /// The line filter, if only parsers can set the labels in this batch.
     pub(crate) fn for_batch(&self, batch: &Batch<'_>) -> Option<&LineMatcher> {
         let is_set = |name: &String| batch.labels.get(name).is_some() || batch.columns.iter().any(|column| **column.name() == **name);
         (!self.names.iter().any(is_set)).then_some(&self.matcher)
     }
 
-    /// What it looks for, for people.
+    /// The filter in human-readable form.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }

@@ -9,7 +9,7 @@ pub(crate) struct IpPattern {
 }
 
 impl IpPattern {
-    /// Reads `address`, `address/bits` or `address-address`. The error is the text for the user.
+    /// Parses `address`, `address/bits` or `address-address`. The error is a message for the user.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         Self::read(text).ok_or_else(|| format!("ip: invalid pattern: {text:?}"))
     }
@@ -46,7 +46,7 @@ impl IpPattern {
         address.is_some_and(|address| address.is_ipv4() == self.first.is_ipv4() && self.first <= address && address <= self.last)
     }
 
-    /// Whether `text` holds such an address, as a maximal run of characters that addresses are made of.
+    /// Whether `text` contains a matching address. Candidates are maximal runs of address characters.
     pub(crate) fn found_in(&self, text: &[u8]) -> bool {
         if memchr2(b'.', b':', text).is_none() {
             return false;
@@ -61,7 +61,7 @@ impl IpPattern {
             if self.holds(&text[at..at + len]) {
                 return true;
             }
-            // The byte behind a run that is no match cannot begin another.
+            // The byte after a non-matching run cannot start another one.
             at += len + 1;
         }
         false

@@ -1,4 +1,4 @@
-//! Reads the members of a JSON object as labels, without building it: what nobody needs is skipped.
+//! Extracts labels from a JSON object without building a tree. Unneeded members are skipped.
 
 #[cfg(test)]
 mod tests;
@@ -7,7 +7,7 @@ use super::extract::{Extractor, Flow};
 use super::leads::Leads;
 use super::scan::{below, equal, find, quote_or_escape};
 
-/// What the parser reports when a line is not a JSON object.
+/// The error set when a line is not a JSON object.
 pub(crate) const JSON_ERROR: &str = "JSONParserErr";
 /// Deepest nesting that is read; deeper objects are skipped.
 const DEPTH_MAX: usize = 64;
@@ -19,25 +19,25 @@ const UNKNOWN_TYPE: &str = "Unknown value type";
 const MALFORMED: &str = "Malformed JSON error";
 const BAD_ESCAPE: &str = "Encountered an invalid escape sequence in a string";
 
-/// Why reading ended before the object did.
+/// Why parsing stopped early.
 enum Stop {
-    /// Everything needed was found, or the entry is out.
+    /// All required labels were found, or the entry was dropped.
     Enough,
     Error(&'static str),
 }
 
-/// Buffers that are used again for the next line.
+/// Buffers reused from line to line.
 #[derive(Debug, Default)]
 pub(crate) struct JsonBuffers {
     /// Path of the member being read, joined by `_`.
     path: Vec<u8>,
     key: Vec<u8>,
     value: Vec<u8>,
-    /// Before the members of the outermost object.
+    /// Leads of the outermost object's members.
     leads: Leads,
 }
 
-/// Gives the members of `line` to `out`. An error says what is wrong with the line; labels found before it stay.
+/// Passes the members of `line` to `out`. On a syntax error, the labels extracted so far are kept.
 pub(crate) fn extract(line: &[u8], buffers: &mut JsonBuffers, out: &mut Extractor<'_>) -> Result<(), &'static str> {
     buffers.path.clear();
     let mut reader = Reader::new(line);
@@ -51,7 +51,7 @@ pub(crate) fn extract(line: &[u8], buffers: &mut JsonBuffers, out: &mut Extracto
     }
 }
 
-/// Calls `visit` with name and value of each member of an object whose value is a text, until it stops.
+/// Calls `visit` with the name and value of each string member of an object, until it returns `Stop`.
 pub(crate) fn string_members(
     line: &[u8],
     buffers: &mut JsonBuffers,
@@ -96,7 +96,7 @@ pub(crate) fn string_members(
     Ok(())
 }
 
-/// A text with its escapes resolved; `None` when one is wrong.
+/// Unescapes a string. `None` if an escape is invalid.
 fn resolved<'a>(raw: &'a [u8], escaped: bool, buffer: &'a mut Vec<u8>) -> Option<&'a [u8]> {
     if !escaped {
         return Some(raw);
@@ -112,7 +112,7 @@ struct Members<'a, 'b> {
 }
 
 impl Members<'_, '_> {
-    /// Reads the members of the outermost object, whose opening brace was passed.
+    /// Reads the members of the outermost object. The opening brace is already consumed.
     fn outermost(&mut self, out: &mut Extractor<'_>) -> Result<(), Stop> {
         let mut place = self.buffers.leads.begin();
         let mut is_first = true;
@@ -153,7 +153,7 @@ impl Members<'_, '_> {
         }
     }
 
-    /// Goes to the quote of the next member's key and passes it; false behind the closing brace.
+    /// Advances past the next key's opening quote. Returns false after the closing brace.
     fn next_member(&mut self, is_first: bool) -> Result<bool, Stop> {
         let next = if is_first {
             self.reader.token().ok_or(Stop::Error(MALFORMED))?
@@ -176,7 +176,7 @@ impl Members<'_, '_> {
         }
     }
 
-    /// Reads members up to the closing brace; the opening one was passed.
+    /// Reads members up to the closing brace. The opening brace is already consumed.
     fn members(&mut self, out: &mut Extractor<'_>, depth: usize) -> Result<(), Stop> {
         let mut is_first = true;
         while self.next_member(is_first)? {
@@ -189,7 +189,7 @@ impl Members<'_, '_> {
         Ok(())
     }
 
-    /// Reads a key, whose quote was passed, onto the path, and goes to the value, whose first byte it gives.
+    /// Reads a key after its opening quote and appends it to the path. Advances to the value and returns its first byte.
     fn key(&mut self) -> Result<u8, Stop> {
         let (key, escaped) = self.reader.string().ok_or(Stop::Error(MALFORMED))?;
         if self.reader.token() != Some(b':') {
@@ -254,7 +254,7 @@ impl Members<'_, '_> {
     }
 }
 
-/// Walks over JSON text, looking only at what its form needs.
+/// A JSON scanner that checks only as much syntax as it needs to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
@@ -262,12 +262,11 @@ pub(crate) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// At the start of `bytes`.
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Reader { bytes, at: 0 }
     }
 
-    /// The next byte that is not blank, without passing it.
+    /// Skips whitespace and peeks at the next byte.
     pub(crate) fn token(&mut self) -> Option<u8> {
         while let Some(b) = self.bytes.get(self.at) {
             if !matches!(b, b' ' | b'\n' | b'\r' | b'\t') {
@@ -282,11 +281,11 @@ impl<'a> Reader<'a> {
         &self.bytes[self.at..]
     }
 
-    /// A number, truth value or null.
+    /// A number, boolean or null.
     #[inline]
     fn literal(&mut self, first: u8) -> Result<&'a [u8], &'static str> {
         let start = self.at;
-        // Everything that ends a literal, and a few that do not.
+        // Matches every byte that ends a literal, plus a few false positives.
         let near_end = |word| below(word, b'-') | equal(word, b'}') | equal(word, b']');
         let ends = |b: u8| matches!(b, b' ' | b'\n' | b'\r' | b'\t' | b',' | b'}' | b']');
         loop {
@@ -305,7 +304,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The value that begins with `first`, as written; it is passed.
+    /// Consumes the value that starts with `first` and returns its raw text.
     pub(crate) fn raw_value(&mut self, first: u8) -> Result<&'a [u8], &'static str> {
         let start = self.at;
         match first {
@@ -323,13 +322,13 @@ impl<'a> Reader<'a> {
         Ok(&self.bytes[start..self.at])
     }
 
-    /// Goes to the first member of the object that comes next.
+    /// Advances to the first member of the next object.
     pub(crate) fn enter_object(&mut self) -> Option<()> {
         self.open(b'{')
     }
 
-    /// Goes to the value of the next member named `key`, past whatever is no text, object or array: values that JSON does not know, such as `NaN`,
-    /// and keys without quotes.
+    /// Advances to the value of the next member named `key`. Ignores anything but strings, objects and arrays, so it tolerates unquoted
+    /// keys and non-JSON values such as `NaN`.
     pub(crate) fn next_member(&mut self, key: &[u8]) -> Option<()> {
         let mut unescaped = Vec::new();
         loop {
@@ -346,7 +345,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Passes the next text of the object or array, with what stands before it. `None` at the end.
+    /// Advances past the next string in the current object or array. `None` at the end.
     fn next_text(&mut self) -> Option<(&'a [u8], bool)> {
         let test = |word| equal(word, b'"') | equal(word, b'{') | equal(word, b'[') | equal(word, b'}') | equal(word, b']');
         loop {
@@ -360,7 +359,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Goes to element `index` of the array that comes next.
+    /// Advances to element `index` of the next array.
     pub(crate) fn enter_element(&mut self, index: usize) -> Option<()> {
         self.open(b'[')?;
         for _ in 0..index {
@@ -373,7 +372,7 @@ impl<'a> Reader<'a> {
         (self.token()? == bracket).then(|| self.at += 1)
     }
 
-    /// Passes an element of an array and the comma behind it.
+    /// Skips an array element and the comma after it.
     fn next_element(&mut self) -> Option<()> {
         if let first @ (b'"' | b'{' | b'[') = self.token()? {
             self.raw_value(first).ok()?;
@@ -383,7 +382,7 @@ impl<'a> Reader<'a> {
         (self.bytes[self.at - 1] == b',').then_some(())
     }
 
-    /// What stands before the closing quote, which is passed, and whether it holds escapes. `None` without a closing quote.
+    /// Consumes a string through its closing quote. Returns its contents and whether it has escapes, or `None` if it is unterminated.
     #[inline]
     fn string(&mut self) -> Option<(&'a [u8], bool)> {
         let start = self.at;
@@ -399,7 +398,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Passes the value that begins with `first`.
+    /// Skips the value that starts with `first`.
     #[inline]
     fn skip_value(&mut self, first: u8) -> Result<(), Stop> {
         match first {
@@ -415,7 +414,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Passes the end of an object or array whose opening was passed.
+    /// Skips the rest of an object or array. The opening bracket is already consumed.
     fn skip_block(&mut self, open: u8, close: u8) -> Result<(), Stop> {
         let mut depth = 1;
         let test = |word| equal(word, open) | equal(word, close) | equal(word, b'"');
@@ -458,7 +457,8 @@ pub(crate) fn push_path(path: &mut Vec<u8>, key: &[u8]) {
     }
 }
 
-/// Appends `key` as a label name: blanks around it go, what is no letter, digit or `_` becomes `_`, a digit in front gets one.
+/// Appends `key` as a label name: trims whitespace and replaces anything but letters, digits and `_` with `_`. With `prefix_digit`, a
+/// leading digit gets a `_` before it.
 pub(crate) fn push_sanitised(out: &mut Vec<u8>, key: &[u8], prefix_digit: bool) {
     let plain = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_';
     if key.iter().all(plain) {
@@ -476,16 +476,16 @@ pub(crate) fn push_sanitised(out: &mut Vec<u8>, key: &[u8], prefix_digit: bool) 
     out.extend(text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '_' { c as u8 } else { b'_' }));
 }
 
-/// Whose escapes are resolved.
+/// Which escape rules apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Escapes {
-    /// Half a surrogate pair is wrong.
+    /// A lone surrogate is an error.
     Json,
-    /// Half a surrogate pair becomes U+FFFD, and `\'` is an escape.
+    /// A lone surrogate becomes U+FFFD, and `\'` is an escape.
     Logfmt,
 }
 
-/// Appends `raw` with escapes resolved; false when one is wrong.
+/// Appends `raw` unescaped. Returns false if an escape is invalid.
 pub(crate) fn unescape(raw: &[u8], rules: Escapes, out: &mut Vec<u8>) -> bool {
     let mut rest = raw;
     while let Some(at) = memchr::memchr(b'\\', rest) {
@@ -518,8 +518,7 @@ pub(crate) fn unescape(raw: &[u8], rules: Escapes, out: &mut Vec<u8>) -> bool {
     true
 }
 
-/// The character of `\uXXXX`, or of two of them that are a surrogate pair, and the length of the escape.
-/// The error says whether it is half a pair.
+/// Decodes `\uXXXX` or a surrogate pair into a character and the escape's length. The error is true for a lone surrogate.
 fn unicode_escape(raw: &[u8]) -> Result<(char, usize), bool> {
     let unit = |at: usize| -> Option<u32> {
         let escape = raw.get(at..at + 6)?;

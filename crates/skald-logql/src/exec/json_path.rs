@@ -1,4 +1,4 @@
-//! Takes single values out of a JSON text by path, passing over the rest.
+//! Extracts individual values from JSON by path, skipping the rest.
 
 use super::json::{Escapes, Reader, unescape};
 
@@ -11,7 +11,7 @@ pub(crate) enum PathPart {
     Index(usize),
 }
 
-/// Most steps of a path.
+/// Maximum path length.
 const PARTS_MAX: usize = 100;
 
 /// Reads a path such as `a.b[0]["c d"]`. The error says what is wrong with it.
@@ -61,7 +61,7 @@ fn unexpected(rest: &str) -> String {
     }
 }
 
-/// What stands in brackets, and what follows them.
+/// Parses a bracketed key or index and returns the remaining input.
 fn bracket(inside: &str) -> Result<(PathPart, &str), String> {
     let wrong = || "syntax error: unexpected $end, expecting STRING or INDEX".to_owned();
     let (part, after) = if let Some(quoted) = inside.strip_prefix('"') {
@@ -76,7 +76,7 @@ fn bracket(inside: &str) -> Result<(PathPart, &str), String> {
 
 /// Appends the value at `path` to `out`; false when there is none. The error says what is wrong with the value.
 ///
-/// Text has its escapes resolved, so do arrays; objects, numbers and truth values stand as written; null is empty.
+/// Strings and arrays are unescaped. Objects, numbers and booleans are copied verbatim. Null is empty.
 pub(crate) fn value_at(line: &[u8], path: &[PathPart], out: &mut Vec<u8>) -> Result<bool, &'static str> {
     let Some(mut reader) = find(Reader::new(line), path) else { return Ok(false) };
     let Some(first) = reader.token() else { return Ok(false) };
@@ -101,7 +101,7 @@ pub(crate) fn value_at(line: &[u8], path: &[PathPart], out: &mut Vec<u8>) -> Res
     Ok(true)
 }
 
-/// A reader in front of the value at `path`. Where a key comes twice, the first that leads on counts.
+/// Positions a reader at the value at `path`. For duplicate keys, uses the first under which the rest of the path exists.
 fn find<'a>(mut reader: Reader<'a>, path: &[PathPart]) -> Option<Reader<'a>> {
     let Some((part, rest)) = path.split_first() else { return Some(reader) };
     match part {

@@ -10,7 +10,7 @@ use crate::units;
 use memchr::memmem;
 use regex::bytes::Regex;
 
-/// What a typed filter reports when a value does not convert.
+/// The error set when a typed filter cannot convert a value.
 const FILTER_ERROR: &str = "LabelFilterErr";
 
 /// A compiled condition on labels.
@@ -47,12 +47,12 @@ pub(crate) enum PieceTest {
     Folded(Regex),
 }
 
-/// What a test says of a value.
+/// The result of testing a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Pass,
     Fail,
-    /// The value does not convert; the entry stays and carries the error.
+    /// Conversion failed. The entry is kept, with the error set.
     Error(String),
 }
 
@@ -84,10 +84,10 @@ impl Condition {
         }
     }
 
-    /// Whether the entry stays. A value that does not convert leaves its mark on the entry.
+    /// Whether the entry passes. A failed conversion sets the entry's error.
     pub(crate) fn eval(&self, row: &mut RowLabels) -> bool {
         match self {
-            // Both sides are looked at: the right one may mark the entry.
+            // No short-circuit: the right side may set an error.
             Condition::And(a, b) => a.eval(row) & b.eval(row),
             Condition::Or(a, b) => a.eval(row) || b.eval(row),
             Condition::One { name, test } => match test.eval(row, name) {
@@ -103,7 +103,7 @@ impl Condition {
         }
     }
 
-    /// The answer where the stream's own labels decide it; `label` gives those that entries cannot change.
+    /// The result, if stream labels alone determine it. `label` returns the labels that are the same for all entries.
     pub(crate) fn eval_stream<'a>(&self, label: &impl Fn(&str) -> Option<&'a str>) -> Option<bool> {
         match self {
             Condition::And(a, b) => match (a.eval_stream(label), b.eval_stream(label)) {
@@ -116,13 +116,13 @@ impl Condition {
                 (Some(false), Some(false)) => Some(false),
                 _ => None,
             },
-            // An address filter lets entries with an error pass whatever the label says.
+            // An IP filter passes entries with an error regardless of the label.
             Condition::One { test: Test::Ip { .. }, .. } => None,
             Condition::One { name, test } => label(name).map(|value| test.check(value.as_bytes()) != Verdict::Fail),
         }
     }
 
-    /// What metadata must hold for entries of streams that do not have the names.
+    /// The condition on metadata, for streams that do not have these labels.
     pub(crate) fn probe(&self) -> Probe {
         match self {
             Condition::And(a, b) => Probe::all([a.probe(), b.probe()]),
@@ -136,7 +136,7 @@ impl Condition {
         }
     }
 
-    /// Whether it compares texts only, so that it cannot mark entries.
+    /// Whether it only compares strings, and so cannot set an error.
     pub(crate) fn is_text_only(&self) -> bool {
         match self {
             Condition::And(a, b) | Condition::Or(a, b) => a.is_text_only() && b.is_text_only(),
@@ -168,7 +168,7 @@ impl Test {
 
     fn eval(&self, row: &RowLabels, name: &str) -> Verdict {
         match (self, name) {
-            // Only text filters see errors, and none sees their causes.
+            // Only string filters see the error, and no filter sees its details.
             (Test::Text { .. }, ERROR) => self.check(row.error().unwrap_or_default().as_bytes()),
             (Test::Text { .. }, ERROR_DETAILS) => self.check(b""),
             (Test::Text { .. }, _) => self.check(row.get(name).unwrap_or_default()),
@@ -178,7 +178,7 @@ impl Test {
         }
     }
 
-    /// The verdict on a value; for text, a missing label is the empty one.
+    /// Tests a value. For string tests, a missing label counts as empty.
     pub(crate) fn check(&self, value: &[u8]) -> Verdict {
         let passed = match self {
             Test::Text { negated, text } => Ok(text.matches(value) != *negated),
@@ -198,13 +198,13 @@ impl Test {
         }
     }
 
-    /// The values that pass, where they can be listed and none is empty.
+    /// The matching values, if they can be enumerated and none is empty.
     pub(crate) fn only_values(&self) -> Option<Vec<String>> {
         let Test::Text { negated: false, text } = self else { return None };
         text.each_piece(|piece| if let PieceTest::Equal(value) = piece { Some(value.clone()) } else { None })
     }
 
-    /// Every match contains one of these texts, where there are any; none is empty.
+    /// Every match contains one of these non-empty strings. `None` if there is no such list.
     pub(crate) fn needed_texts(&self) -> Option<Vec<String>> {
         let Test::Text { negated: false, text } = self else { return None };
         text.each_piece(|piece| match piece {
@@ -215,7 +215,7 @@ impl Test {
     }
 }
 
-/// Whether a label of this name is what its name says: no error, and nothing that got a longer name because its own was taken.
+/// Whether this is an ordinary label name: not an error label, and without the `_extracted` suffix.
 pub(crate) fn is_plain_name(name: &str) -> bool {
     !name.ends_with(EXTRACTED) && name != ERROR && name != ERROR_DETAILS
 }
@@ -242,7 +242,7 @@ impl TextTest {
         pieces.into_iter().map(PieceTest::new).collect::<Result<_, _>>().map(TextTest::Any)
     }
 
-    /// What `text` says of all pieces one of which a value must pass. `None` where it says nothing, or an empty text, of one.
+    /// Maps each alternative to a string with `text`. `None` if any of them yields `None` or an empty string.
     fn each_piece(&self, text: impl Fn(&PieceTest) -> Option<String>) -> Option<Vec<String>> {
         let texts = match self {
             TextTest::Equal(value) => vec![value.clone()],
@@ -310,7 +310,7 @@ impl Named {
         Ok(Named { name: matcher.name.clone(), matcher: Some((negated, test)) })
     }
 
-    /// Whether it names an error, or its cause.
+    /// Whether it names the error or error details label.
     pub(crate) fn is_of_error(&self) -> bool {
         names_error(&self.name)
     }
@@ -323,7 +323,7 @@ impl Named {
         }
     }
 
-    /// Removes from `row` what the items name.
+    /// Removes the labels that match any of `items`.
     pub(crate) fn drop_all(items: &[Named], row: &mut RowLabels) {
         for item in items {
             let value = match item.name.as_str() {
@@ -337,7 +337,7 @@ impl Named {
         }
     }
 
-    /// Removes from `row` what no item names.
+    /// Removes the labels that match none of `items`.
     pub(crate) fn keep_only(items: &[Named], row: &mut RowLabels) {
         row.retain(|name, value| items.iter().any(|item| item.name == name && item.takes(value)));
     }

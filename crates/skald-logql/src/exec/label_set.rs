@@ -8,7 +8,7 @@ use std::fmt;
 pub struct LabelSet(Vec<(String, String)>);
 
 impl LabelSet {
-    /// Sorts pairs; of a name that comes twice the first stays.
+    /// Sorts the pairs. For duplicate names, the first wins.
     pub fn from_pairs(mut pairs: Vec<(String, String)>) -> Self {
         pairs.sort_by(|a, b| a.0.cmp(&b.0));
         pairs.dedup_by(|later, first| later.0 == first.0);
@@ -36,7 +36,7 @@ impl LabelSet {
         self.0.retain(|pair| pair.0 != name);
     }
 
-    /// The labels whose names `keep` takes.
+    /// The labels for which `keep` returns true.
     pub fn filtered(&self, keep: impl Fn(&str, &str) -> bool) -> LabelSet {
         LabelSet(self.0.iter().filter(|(name, value)| keep(name, value)).cloned().collect())
     }
@@ -45,12 +45,11 @@ impl LabelSet {
         self.0.len()
     }
 
-    /// Whether there is no label.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.0.iter().map(|(name, value)| name.len() + value.len() + 48).sum()
     }

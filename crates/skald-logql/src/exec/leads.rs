@@ -1,24 +1,24 @@
-//! Remembers what stands before the values of lines, so that lines of a known shape are read value by value.
+//! Caches the text between values, so that lines of a known shape can be parsed by jumping from value to value.
 //!
-//! A *lead* is the text from the end of one value to the first byte of the next: `,"status":` in JSON, ` status=` in logfmt. Reading one
-//! comes to the same wherever it stands, so a text that was read before needs only a comparison. Which leads to compare with is
-//! predicted by what followed the last one; a wrong prediction costs time, never exactness.
+//! A *lead* is the text from the end of one value to the start of the next: `,"status":` in JSON, ` status=` in logfmt. A lead parses the
+//! same way wherever it appears, so a known one only needs a comparison. Candidates are predicted from what followed the previous lead
+//! before. A misprediction costs time but never changes the result.
 
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 use std::ops::Range;
 
-/// Most leads that are remembered; then all are forgotten.
+/// The cache is cleared when it reaches this many leads.
 const LEADS_MAX: usize = 512;
-/// Longer ones are not remembered.
+/// Longer leads are not cached.
 const LEN_MAX: usize = 96;
-/// Leads that are tried as the next.
+/// Number of successors tried per lead.
 const NEXT: usize = 4;
 const HEAD: usize = 16;
-/// So many lines one after the other may be unlike those before; then leads are left alone for a while.
+/// Prediction pauses after more than this many poorly predicted lines in a row.
 const UNLIKE_MAX: u32 = 8;
-/// Lines for which they are left alone.
+/// Length of the pause, in lines.
 const PAUSE: u32 = 64;
 
 /// A place in the sequence of leads.
@@ -28,9 +28,9 @@ pub(crate) struct Place(u16);
 impl Place {
     /// Before the first value of a line.
     const START: Place = Place(0);
-    /// Behind a value of which nothing is known.
+    /// After a value with an unknown lead.
     const ANYWHERE: Place = Place(1);
-    /// In a line for which leads are left alone: nothing follows, and nothing is learned.
+    /// Prediction and learning are off for this line.
     const PAUSED: Place = Place(2);
     const FIRST: usize = 3;
 }
@@ -39,26 +39,26 @@ impl Place {
 #[derive(Debug)]
 pub(crate) struct Leads {
     leads: Vec<Lead>,
-    /// Texts and names, end to end.
+    /// The concatenated lead texts and names.
     text: Vec<u8>,
     by_text: HashTable<u16>,
-    /// Of this line: leads that were foretold, and those that were not.
+    /// Correct and failed predictions in the current line.
     hits: u32,
     misses: u32,
-    /// Lines with too many of those up to now.
+    /// Consecutive lines with too many misses.
     unlike: u32,
     pause: u32,
 }
 
 #[derive(Debug, Clone)]
 struct Lead {
-    /// The first bytes of the text, the others 0.
+    /// The first bytes of the text, zero-padded.
     head: u128,
     /// Which bits of the head count.
     mask: u128,
     text: Range<u32>,
     name: Range<u32>,
-    /// What followed; the likeliest first, 0 behind the last.
+    /// Successors, most likely first, terminated by 0.
     next: [u16; NEXT],
 }
 
@@ -86,12 +86,12 @@ impl Leads {
         Place::START
     }
 
-    /// Says that something followed that is no lead.
+    /// Records a miss for text that is not a lead.
     pub(crate) fn missed(&mut self) {
         self.misses += 1;
     }
 
-    /// The lead that `rest` begins with, where one of those that followed `place` does, and its length.
+    /// If `rest` starts with a known successor of `place`, returns that lead and its length.
     #[inline]
     pub(crate) fn follow(&mut self, place: Place, rest: &[u8]) -> Option<(Place, usize)> {
         let before = &self.leads[place.0 as usize];
@@ -129,7 +129,7 @@ impl Leads {
         self.bytes(&self.leads[place.0 as usize].name)
     }
 
-    /// Remembers that `text` followed `place`, and what it names. Gives its place, if it is kept.
+    /// Records `text`, with label `name`, as a successor of `place`. Returns its place, or `ANYWHERE` if it cannot be cached.
     #[cold]
     pub(crate) fn learn(&mut self, place: Place, text: &[u8], name: &[u8]) -> Place {
         if place == Place::PAUSED {
@@ -146,7 +146,7 @@ impl Leads {
             None if self.leads.len() < LEADS_MAX => (place, self.insert(hash, text, name)),
             None => {
                 self.forget();
-                // What may begin a line must not follow a value.
+                // A lead that starts a line must not be predicted after a value.
                 let place = if place == Place::START { place } else { Place::ANYWHERE };
                 (place, self.insert(hash, text, name))
             }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub struct RangeLeaf {
     pub(crate) selector: Selector,
     pub(crate) pipeline: Pipeline,
-    /// Where the value of an entry comes from, if not from its being there.
+    /// Extracts an entry's value, for unwrapped aggregations.
     pub(crate) unwrap: Option<Unwrapper>,
     pub(crate) windows: Windows,
     pub(crate) value: LeafValue,
@@ -30,22 +30,22 @@ pub struct RangeLeaf {
     pub(crate) series_max: usize,
     /// See [`RangeLeaf::fragment`].
     pub(crate) fragment: Option<Arc<str>>,
-    /// Whether rows may find their series by column.
+    /// Whether series may be determined from columns instead of row by row.
     pub(crate) by_column: bool,
     /// Whether runs may be counted without reading them.
     pub(crate) counts_runs: bool,
-    /// Reads the time where what stages do is to be seen.
+    /// The clock for timing stages, if profiling is on.
     pub(crate) profile: Option<ProfileClock>,
 }
 
-/// What a leaf gives per step.
+/// The value that a leaf computes per step.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum LeafValue {
     Count,
     Rate,
     Bytes,
     BytesRate,
-    /// Made of unwrapped values.
+    /// An aggregate of unwrapped values.
     Folded(SampleFold),
 }
 
@@ -60,7 +60,6 @@ impl RangeLeaf {
         &self.selector
     }
 
-    /// Stages that entries pass.
     pub fn pipeline(&self) -> &Pipeline {
         &self.pipeline
     }
@@ -70,12 +69,12 @@ impl RangeLeaf {
         self.windows.fetch()
     }
 
-    /// What has to be read of entries.
+    /// The parts of each entry that must be read.
     pub fn needs(&self) -> &Needs {
         self.pipeline.needs()
     }
 
-    /// What a count in a window comes to.
+    /// Converts a window's sum to the leaf's value.
     pub(crate) fn result(&self, sum: i64) -> f64 {
         match self.value {
             LeafValue::Rate | LeafValue::BytesRate => sum as f64 / (self.windows.range as f64 / 1e9),
@@ -91,7 +90,7 @@ pub struct RunCounts {
     pub line_bytes: u64,
     pub min: Timestamp,
     pub max: Timestamp,
-    /// Rows whose `detected_level` is exactly the text of a [`Level`], by its number.
+    /// The number of rows whose `detected_level` is exactly the name of each [`Level`], indexed by level.
     pub levels: [u64; 8],
 }
 
@@ -99,19 +98,19 @@ pub struct RunCounts {
 #[derive(Debug)]
 pub struct LeafState {
     pub(super) leaf: Arc<RangeLeaf>,
-    /// Those of the leaf, or the ones around a part of its rows.
+    /// The leaf's windows, or for a partial state, the windows around its rows.
     pub(super) windows: Windows,
     pub(super) series: SeriesTable,
-    /// By series: rows; of what is not asked for there are none here and below.
+    /// Row counts per series. This and the following lists are empty if not needed.
     pub(super) rows: Vec<Differences>,
-    /// By series: line bytes.
+    /// Line bytes per series.
     pub(super) bytes: Vec<Differences>,
-    /// By series: unwrapped values; then nothing else is counted.
+    /// Unwrapped values per series. If these are used, rows and bytes are not.
     pub(super) samples: Vec<Samples>,
     pub(super) failed: Option<Failure>,
     scratch: Scratch,
     key: Vec<u8>,
-    /// Bytes that the counts hold beside their places in the lists.
+    /// Heap memory owned by the elements of the lists.
     pub(super) nested: usize,
 }
 
@@ -120,13 +119,13 @@ pub struct LeafState {
 pub(crate) struct Counted {
     pub(crate) labels: LabelSet,
     pub(crate) rows: Differences,
-    /// Line bytes, where they are asked for.
+    /// Line bytes, if needed.
     pub(crate) bytes: Option<Differences>,
-    /// Unwrapped values; then nothing else is counted.
+    /// Unwrapped values. If these are used, rows and bytes are not.
     pub(crate) samples: Samples,
 }
 
-/// Most words of a column that are counted a span of rows at a time.
+/// Maximum dictionary size for counting a whole span of rows at once.
 const TALLY_WORDS: usize = 16;
 
 /// The earliest entry with an error.
@@ -137,7 +136,7 @@ pub(super) struct Failure {
     error: String,
 }
 
-/// What the stages make of an entry.
+/// The outcome of running the stages on an entry.
 #[derive(Clone, Copy)]
 enum Fate {
     Unknown,
@@ -150,11 +149,11 @@ enum Fate {
     },
 }
 
-/// How rows find their series when no label is left to work out row by row.
+/// How rows map to series when no stage has to run row by row.
 enum Keying<'a> {
-    /// All rows are of one series.
+    /// All rows belong to one series.
     One,
-    /// The word of one column decides.
+    /// One column's dictionary word determines the series.
     Word { column: usize, ids: &'a [u32], words: Vec<&'a [u8]> },
     /// Each row has to be looked at.
     Row,
@@ -203,12 +202,12 @@ impl LeafState {
         Ok(stats)
     }
 
-    /// The selected rows that may count; the lines of `batch` need not be there.
+    /// Narrows `selection` to the rows that may affect the result. `batch` does not need lines.
     pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         self.leaf.pipeline.rows_wanted(batch, selection)
     }
 
-    /// Counts rows that are all of the series of the stream's labels.
+    /// Counts rows whose series depends only on the stream labels.
     fn count_one(&mut self, batch: &Batch<'_>, selected: &Selection) -> Result<u64, EvalError> {
         let windows = self.windows;
         let mut series = None;
@@ -258,7 +257,7 @@ impl LeafState {
         Ok(selected.len(batch.len()) as u64)
     }
 
-    /// Counts all rows of a sorted batch by their words, of which there are few, a span at a time.
+    /// Counts a sorted batch by dictionary word, one span at a time. For small dictionaries.
     fn tally_words(&mut self, batch: &Batch<'_>, name: &str, ids: &[u32], words: &[&[u8]]) -> Result<u64, EvalError> {
         let windows = self.windows;
         let ids = &ids[batch.column_offset..batch.column_offset + batch.len()];
@@ -268,7 +267,7 @@ impl LeafState {
             let span = windows.span(batch.timestamps[row]);
             let end = end_of(batch.timestamps, row, span);
             if !span.is_empty() {
-                // Two tallies in turn: the next row need not wait for the count of a word that is the same again.
+                // Alternate between two tallies so that consecutive rows with the same word do not stall on one counter.
                 let mut tallies = [[0u32; TALLY_WORDS]; 2];
                 ids[row..end].iter().enumerate().for_each(|(i, id)| tallies[i % 2][*id as usize % TALLY_WORDS] += 1);
                 for (word, text) in words.iter().enumerate() {
@@ -300,7 +299,8 @@ impl LeafState {
         let windows = self.windows;
         let mut cursor = SpanCursor::new(&windows);
         let (mut stream_series, mut matched) = (None, 0);
-        // Rows that share a reduced line share their fate, unless something else of them is looked at. A profile is to see every row.
+        // Rows with the same reduced line have the same outcome, unless stages also read metadata or timestamps. Profiling must see every
+        // row.
         let is_by_line = columns.is_empty() && leaf.pipeline.ignores_timestamps() && self.scratch.profile.is_none();
         let shared = batch.reduced.filter(|_| is_by_line);
         let mut fates = vec![Fate::Unknown; shared.map_or(0, |reduced| reduced.distinct.ends.len())];
@@ -355,7 +355,7 @@ impl LeafState {
         Ok(Fate::Counted { series, value })
     }
 
-    /// Notes the error of the current entry, unless errors are counted.
+    /// Records the current entry's error and returns true, unless it has none or the query keeps errors.
     fn fail(&mut self, timestamp: i64) -> bool {
         let row = &self.scratch.row;
         let Some(error) = row.error().filter(|_| !self.leaf.pipeline.preserves_errors()) else { return false };
@@ -395,7 +395,7 @@ impl LeafState {
         Ok(number)
     }
 
-    /// Length of the line that went through the stages last.
+    /// Length of the last processed line, after the stages.
     fn line_len(&self, batch: &Batch<'_>, row: usize) -> u64 {
         let original = batch.lines.map_or(0, |lines| lines.line_len(row));
         self.scratch.changed_line_len().unwrap_or(original) as u64
@@ -410,11 +410,11 @@ impl LeafState {
         self.nested = self.nested.wrapping_add_signed(grown);
     }
 
-    /// Counts a whole run of rows without reading it. False when that cannot be exact; then nothing was added. `metadata` names all that
-    /// the rows may have.
+    /// Counts a whole run without reading it. Returns false and adds nothing if the result would not be exact. `metadata` lists every
+    /// metadata name that the rows may have.
     ///
-    /// It can when no line is looked at, stream labels and levels decide series and filters, and all windows hold either all of the run
-    /// or nothing of it.
+    /// It is exact if no stage reads lines, series and filters depend only on stream labels and levels, and each window contains all of the
+    /// run or none of it.
     ///
     /// # Errors
     /// [`EvalError::TooManySeries`].
@@ -461,7 +461,7 @@ impl LeafState {
         Ok(())
     }
 
-    /// Adds what another state of the same leaf, and of the same part, counted over other rows.
+    /// Merges a state of the same leaf and part that covers different rows.
     ///
     /// # Errors
     /// [`EvalError::TooManySeries`].
@@ -503,29 +503,27 @@ impl LeafState {
         counts(&self.rows) + counts(&self.bytes) + self.samples.get(series).map_or(0, Samples::heap_bytes)
     }
 
-    /// Bytes of memory held, about. Costs nothing.
+    /// Approximate memory use, in constant time.
     pub fn heap_bytes(&self) -> usize {
         let counts = (self.rows.capacity() + self.bytes.capacity()) * size_of::<Differences>();
         self.series.heap_bytes() + counts + self.samples.capacity() * size_of::<Samples>() + self.nested
     }
 
-    /// Takes over what the stages of another state did, but nothing that it counted.
+    /// Takes over another state's profile, but not its counts.
     pub fn add_profile_of(&mut self, other: &mut LeafState) {
         Profile::merge(&mut self.scratch.profile, other.scratch.profile.take());
     }
 
-    /// What the stages did, where the plan was made with a clock.
+    /// The stage profile, if profiling is on.
     pub fn profile(&self) -> Option<&Profile> {
         self.scratch.profile.as_deref()
     }
 
-    /// The leaf that it counts for.
     pub fn leaf(&self) -> &Arc<RangeLeaf> {
         &self.leaf
     }
 
-    /// The series, ordered by labels. Where only the `k` largest (or smallest) are asked for, those that cannot change which they are may
-    /// be missing.
+    /// The series, sorted by labels. With `top`, series that cannot affect the top or bottom `k` may be omitted.
     ///
     /// # Errors
     /// [`EvalError::Pipeline`] when an entry carried an error.
@@ -550,7 +548,7 @@ impl LeafState {
         Ok(series)
     }
 
-    /// Numbers of the series, ascending, that decide which stay, where that can be said beforehand: of counts at an instant.
+    /// The sorted numbers of the series that can affect the top `k`. Known in advance only for counts in an instant query.
     fn contenders(&self, Top { smallest, k }: Top) -> Option<Vec<usize>> {
         let sums = if self.leaf.value.counts_bytes() { &self.bytes } else { &self.rows };
         let values = sums.iter().map(|sum| sum.only_sum().map(|sum| self.leaf.result(sum))).collect::<Option<Vec<f64>>>()?;
@@ -559,10 +557,10 @@ impl LeafState {
     }
 }
 
-/// Most series that `approx_topk` gives.
+/// Maximum number of series returned by `approx_topk`.
 const APPROX_TOPK_MAX: u64 = 10_000;
 
-/// The `k` largest or smallest values are all that is asked for.
+/// Only the `k` largest or smallest values are needed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Top {
     pub(crate) smallest: bool,
@@ -570,7 +568,7 @@ pub(crate) struct Top {
 }
 
 impl Top {
-    /// What the parameter of `topk`, `bottomk` or `approx_topk` says.
+    /// From the parameter of `topk`, `bottomk` or `approx_topk`.
     pub(crate) fn of(op: VectorOp, parameter: Option<u64>) -> Self {
         let bound = if op == VectorOp::ApproxTopk { APPROX_TOPK_MAX } else { u64::MAX };
         let k = usize::try_from(parameter.unwrap_or(1).min(bound)).unwrap_or(usize::MAX);
@@ -578,7 +576,7 @@ impl Top {
     }
 }
 
-/// The value in `slot`, worked out the first time.
+/// The value in `slot`, computed on first use.
 fn known(slot: &mut Option<usize>, find: impl FnOnce() -> Result<usize, EvalError>) -> Result<usize, EvalError> {
     match slot {
         Some(series) => Ok(*series),
@@ -586,10 +584,10 @@ fn known(slot: &mut Option<usize>, find: impl FnOnce() -> Result<usize, EvalErro
     }
 }
 
-/// First row from `row` on whose time is not in the same windows, in sorted times.
+/// The first row at or after `row` that falls outside `span`. Timestamps must be sorted.
 fn end_of(timestamps: &[i64], row: usize, span: Span) -> usize {
     let rest = &timestamps[row..];
-    // Mostly the end is near.
+    // The end is usually close.
     let mut near = 16;
     while rest.get(near).is_some_and(|timestamp| *timestamp <= span.until) {
         near *= 4;
@@ -613,13 +611,13 @@ fn keying<'a>(leaf: &RangeLeaf, batch: &Batch<'a>) -> Keying<'a> {
     }
 }
 
-/// Whether levels are needed beside the stream's labels; `None` when other metadata may be. `metadata` names all that there may be.
+/// Whether levels are needed in addition to stream labels, or `None` if other metadata may be needed. `metadata` lists all possible names.
 fn by_level<'a>(needs: &Needs, labels: &Labels, metadata: impl IntoIterator<Item = &'a str>) -> Option<bool> {
     let mut by_level = false;
     for name in metadata.into_iter().filter(|name| needs.columns.contains(name)) {
         let hidden = labels.get(name).is_some();
         match &needs.columns {
-            // Under a name of the stream it is seen under the longer name alone.
+            // Metadata that collides with a stream label appears with the `_extracted` suffix.
             Columns::Names(names) if hidden && !names_error(name) && !names.contains(&format!("{name}{EXTRACTED}")) => {}
             _ if !hidden && name == Level::METADATA_NAME => by_level = true,
             _ => return None,

@@ -14,26 +14,26 @@ use std::ops::Range;
 /// Prefilters shorter than this hit nearly every line and cost more than they save.
 const PREFILTER_LEN_MIN: usize = 2;
 
-/// Steps that making a literal search faster may take.
+/// Maximum cost of building a DFA for literal search.
 const DFA_STEPS_MAX: usize = 1 << 20;
 
 /// A compiled line filter.
 ///
-/// It searches the joined bytes of many lines at once and maps hits to rows; single lines are looked at only where a hit makes
-/// them candidates of a regular expression, or where no literal is required.
+/// It searches many concatenated lines at once and maps hits to rows. A line is tested individually only if a hit makes it a candidate for
+/// a regular expression, or if there is no required literal.
 #[derive(Debug)]
 pub(crate) struct LineMatcher {
     negated: bool,
     /// Any of them may match. Empty matches every line.
     tests: Vec<LineTest>,
-    /// What a line holds that one of the tests matches.
+    /// A necessary condition for any of the tests to match.
     probe: Probe,
 }
 
 #[derive(Debug)]
 enum LineTest {
     Literals(Searcher),
-    /// Looks at single lines: those that the prefilter finds, or all.
+    /// Tests individual lines: those found by the prefilter, or all if there is none.
     Each {
         prefilter: Option<Searcher>,
         test: EachTest,
@@ -60,7 +60,7 @@ impl EachTest {
     }
 }
 
-/// Finds literals in bytes that hold many lines.
+/// Finds literals in concatenated lines.
 #[derive(Debug)]
 enum Searcher {
     One(Box<memmem::Finder<'static>>),
@@ -69,7 +69,7 @@ enum Searcher {
 }
 
 impl LineMatcher {
-    /// Compiles `filter`. The error is its cause, for the user.
+    /// The error is a message for the user.
     pub(crate) fn compile(filter: &LineFilter) -> Result<Self, String> {
         let negated = matches!(filter.op, LineOp::NotContains | LineOp::NotRegex | LineOp::NotPattern);
         let mut parts = Parts::default();
@@ -86,12 +86,12 @@ impl LineMatcher {
         Ok(LineMatcher { negated, tests: parts.into_tests()?, probe })
     }
 
-    /// What a matching line must hold.
+    /// A necessary condition for a line to pass.
     pub(crate) fn probe(&self) -> &Probe {
         if self.negated { const { &Probe::ANYTHING } } else { &self.probe }
     }
 
-    /// What a line must hold to be dropped.
+    /// A necessary condition for a line to be dropped.
     pub(crate) fn excluded(&self) -> &Probe {
         if self.negated { &self.probe } else { const { &Probe::ANYTHING } }
     }
@@ -134,7 +134,7 @@ fn without(selection: &Selection, len: usize, gone: &[u32]) -> Selection {
     })
 }
 
-/// Operands of one filter, sorted by how they are searched. What matches everything is discarded.
+/// A filter's operands, grouped by search method. Operands that match everything are discarded.
 #[derive(Default)]
 struct Parts {
     literals: Vec<String>,
@@ -228,7 +228,7 @@ fn prefilter(probe: &Probe) -> Option<Searcher> {
     pattern::compile(&branches?.join("|")).ok().map(Searcher::Folded)
 }
 
-/// Matches any of `texts` in any case: a character matches when its lower case is the text's lower case.
+/// Matches any of `texts` case-insensitively, by comparing lowercased characters.
 fn folded_regex(texts: &[String]) -> Result<Regex, String> {
     let mut texts: Vec<&String> = texts.iter().collect();
     texts.sort_by_key(|text| text.len());
@@ -236,7 +236,7 @@ fn folded_regex(texts: &[String]) -> Result<Regex, String> {
     pattern::compile(&branches.join("|"))
 }
 
-/// The pattern of one text in any case.
+/// A case-insensitive pattern for `text`.
 pub(crate) fn folded_pattern(text: &str) -> String {
     text.chars().map(folded_class).collect()
 }
@@ -255,7 +255,7 @@ fn folded_class(c: char) -> String {
     }
 }
 
-/// Lower case, of characters that stay one character.
+/// Lowercases `c`, unless that would produce several characters.
 fn lower(c: char) -> char {
     let mut lower = c.to_lowercase();
     match (lower.next(), lower.next()) {
@@ -333,8 +333,7 @@ impl Searcher {
     }
 }
 
-/// The fastest automaton that is made quickly: that of a DFA follows, for each state and each byte that occurs, as many states as the longest
-/// literal has.
+/// Picks the fastest automaton that is cheap to build. Building a DFA costs states × distinct bytes × longest literal.
 fn automaton_kind(literals: &[&[u8]]) -> AhoCorasickKind {
     let states: usize = literals.iter().map(|literal| literal.len()).sum();
     let longest = literals.iter().map(|literal| literal.len()).max().unwrap_or(0);

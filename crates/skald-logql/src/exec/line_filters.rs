@@ -1,4 +1,4 @@
-//! The line filters of a query, run by whoever holds the entries, so that only those that pass are sent.
+//! Line filter pushdown: the process that holds the entries runs the filters and sends only the matches.
 
 use super::{Batch, LineMatcher, Pipeline, Selection, StageRuns};
 use crate::ast::{Expr, Stage};
@@ -15,7 +15,7 @@ impl Pipeline {
 }
 
 impl LineFilters {
-    /// Reads [`Pipeline::line_filters_text`]. What it does not understand passes everything: the caller filters again anyway.
+    /// Parses [`Pipeline::line_filters_text`]. Filters that it cannot parse are ignored, because the caller filters again anyway.
     pub fn parse(text: &str) -> Self {
         let Ok(Expr::Log(log)) = crate::parse(&format!("{{a=\"b\"}} {text}")) else { return LineFilters::default() };
         let filters = log.stages.iter().map_while(|stage| if let Stage::LineFilter(filter) = stage { Some(filter) } else { None });

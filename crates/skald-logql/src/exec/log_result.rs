@@ -16,23 +16,23 @@ pub(crate) struct LogRequest {
     pub(crate) range: TimeRange,
     pub(crate) direction: Direction,
     pub(crate) limit: usize,
-    /// Reads the time where what stages do is to be seen.
+    /// The clock for timing stages, if profiling is on.
     pub(crate) profile: Option<ProfileClock>,
 }
 
-/// Keeps the first `limit` entries in the order of the query, whatever order batches come in.
+/// Keeps the first `limit` entries in query order, regardless of the order of batches.
 #[derive(Debug)]
 pub struct LogCollector {
     request: Arc<LogRequest>,
-    /// Where only the first entry of each of these times is wanted; ascending.
+    /// If set, only the first entry at each of these sorted timestamps is kept.
     times: Option<Arc<[Timestamp]>>,
-    /// The first `limit` entries, the last in order on top; or those of the times, each by itself.
+    /// One max-heap of the first `limit` entries, or with `times`, one heap per timestamp.
     kept: BTreeMap<i64, BinaryHeap<Kept>>,
     held_bytes: usize,
     scratch: Scratch,
 }
 
-/// Place of an entry in the answer; the least comes first.
+/// An entry's sort key in the result, ascending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     time: i64,
@@ -97,7 +97,7 @@ impl LogCollector {
 
     /// Takes the selected rows of a batch that are in the range and pass the stages.
     ///
-    /// `order` is the place of the batch's source and the number of its first row there; it orders equal timestamps of a stream.
+    /// `order` is the position of the batch's source and of its first row there. It breaks timestamp ties within a stream.
     pub fn add_batch(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Stats {
         let request = Arc::clone(&self.request);
         let mut scratch = std::mem::take(&mut self.scratch);
@@ -107,7 +107,7 @@ impl LogCollector {
         let stats = request.pipeline.run(batch, &selected, request.direction, &mut scratch, &mut |entry| {
             let rank = request.rank(entry.timestamp, stream, order.0, order.1 + entry.row as u64);
             self.offer(rank, entry);
-            // In a sorted batch nothing after an entry beyond the horizon can enter.
+            // In a sorted batch, all remaining rows are beyond the horizon too.
             let done = sorted && self.horizon().is_some_and(|horizon| request.is_beyond(entry.timestamp, horizon));
             if done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
@@ -115,7 +115,7 @@ impl LogCollector {
         stats
     }
 
-    /// The selected rows that may enter; the lines of `batch` need not be there.
+    /// Narrows `selection` to the rows that may affect the result. `batch` does not need lines.
     pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let LogRequest { pipeline, direction, limit, .. } = &*self.request;
         let wanted = pipeline.rows_wanted(batch, &self.in_time(batch, selection));
@@ -127,7 +127,7 @@ impl LogCollector {
         Selection::Rows(wanted.iter(batch.len()).skip(first).take(*limit).map(|row| row as u32).collect())
     }
 
-    /// The selected rows whose time is asked for, and is not beyond the horizon.
+    /// The selected rows whose timestamp is requested and not beyond the horizon.
     fn in_time(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let (request, horizon) = (&self.request, self.horizon());
         let useful = |row: usize| {
@@ -139,12 +139,12 @@ impl LogCollector {
         if *selection == Selection::All && (0..batch.len()).all(useful) { Selection::All } else { selection.filter(batch.len(), useful) }
     }
 
-    /// What is limited by itself, and to how many entries.
+    /// The key and capacity of the heap for `timestamp`.
     fn part(&self, timestamp: Timestamp) -> (i64, usize) {
         if self.times.is_some() { (timestamp.0, 1) } else { (0, self.request.limit) }
     }
 
-    /// Whether there is no place for an entry of this rank.
+    /// Whether the heap is already full of entries that rank no later than `rank`.
     fn has_no_place(&self, (part, limit): (i64, usize), rank: Rank) -> bool {
         let full = self.kept.get(&part).filter(|heap| heap.len() >= limit);
         limit == 0 || full.and_then(BinaryHeap::peek).is_some_and(|last| last.rank <= rank)
@@ -171,24 +171,24 @@ impl LogCollector {
         }
     }
 
-    /// Once there are enough entries: the time of the last. What lies beyond it (older going backward, newer going forward) cannot enter.
+    /// The last entry's timestamp, once the limit is reached. Entries beyond it (older going backward, newer going forward) are rejected.
     pub fn horizon(&self) -> Option<Timestamp> {
         let all = self.kept.get(&0).filter(|heap| self.times.is_none() && heap.len() >= self.request.limit)?;
         all.peek().map(|last| last.timestamp)
     }
 
-    /// Adds what another collector of the same query took from other rows.
+    /// Merges a collector of the same query that covers different rows.
     pub fn merge(&mut self, other: LogCollector) {
         Profile::merge(&mut self.scratch.profile, other.scratch.profile);
         other.kept.into_values().flatten().for_each(|kept| self.push(kept));
     }
 
-    /// What the stages did, where the plan was made with a clock.
+    /// The stage profile, if profiling is on.
     pub fn profile(&self) -> Option<&Profile> {
         self.scratch.profile.as_deref()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.held_bytes
     }
@@ -239,9 +239,9 @@ pub struct LogEntry {
     pub timestamp: Timestamp,
     /// Its line after all stages.
     pub line: Vec<u8>,
-    /// Structured metadata; empty where it stands in the stream's labels.
+    /// Structured metadata. Empty if merged into the stream's labels.
     pub metadata: Vec<(String, String)>,
-    /// Labels that stages made; empty where they stand in the stream's labels.
+    /// Labels set by stages. Empty if merged into the stream's labels.
     pub parsed: Vec<(String, String)>,
 }
 
@@ -250,22 +250,21 @@ impl LogEntries {
         self.entries.len()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.entries.iter().map(Kept::heap_bytes).sum()
     }
 
-    /// Whether there is no entry.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Entries by all their labels, streams ordered by label text.
+    /// Groups entries by all their labels. Streams are sorted by label text.
     pub fn streams(&self) -> Vec<LogStream> {
         self.grouped(Kept::all_labels, |_| (Vec::new(), Vec::new()))
     }
 
-    /// Entries by stream labels alone, with metadata and parsed labels at each entry.
+    /// Groups entries by stream labels only. Metadata and parsed labels stay with each entry.
     pub fn categorised(&self) -> Vec<LogStream> {
         let pairs = |labels: &LabelSet| labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         self.grouped(|kept| kept.stream.clone(), |kept| (pairs(&kept.metadata), pairs(&kept.parsed)))

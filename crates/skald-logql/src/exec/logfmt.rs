@@ -8,24 +8,24 @@ use super::json::{Escapes, push_sanitised, unescape};
 use super::leads::Leads;
 use super::scan::{below, equal, find, quote_or_escape};
 
-/// What the strict parser reports when a pair is wrong.
+/// The error set when the strict parser finds a malformed pair.
 pub(crate) const LOGFMT_ERROR: &str = "LogfmtParserErr";
 
 /// How pairs are read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LogfmtOptions {
-    /// Stop at the first wrong pair and say so.
+    /// Fail at the first malformed pair.
     pub(crate) strict: bool,
     /// Keep keys without a value.
     pub(crate) keep_empty: bool,
 }
 
-/// Buffers that are used again for the next line.
+/// Buffers reused from line to line.
 #[derive(Debug, Default)]
 pub(crate) struct LogfmtBuffers {
     key: Vec<u8>,
     value: Vec<u8>,
-    /// Before the values of [`extract`].
+    /// The lead cache for [`extract`].
     leads: Leads,
 }
 
@@ -33,15 +33,15 @@ pub(crate) struct LogfmtBuffers {
 #[derive(Debug, PartialEq, Eq)]
 struct Pair<'a> {
     key: &'a [u8],
-    /// What stands behind `=`, without quotes.
+    /// The text after `=`, without quotes.
     value: &'a [u8],
     /// Whether the value holds escapes.
     escaped: bool,
-    /// Where it begins, with its quotes; none of a key alone.
+    /// Start of the value, including quotes. `None` for a bare key.
     value_from: Option<usize>,
 }
 
-/// Gives the pairs of `line` to `out`. An error (strict only) is the text of its details; labels found before it stay.
+/// Passes the pairs of `line` to `out`. Fails only in strict mode, with the error details; labels extracted so far are kept.
 pub(crate) fn extract(line: &[u8], options: LogfmtOptions, buffers: &mut LogfmtBuffers, out: &mut Extractor<'_>) -> Result<(), String> {
     let mut scanner = Scanner { bytes: line, at: 0 };
     let mut place = buffers.leads.begin();
@@ -81,7 +81,7 @@ pub(crate) fn extract(line: &[u8], options: LogfmtOptions, buffers: &mut LogfmtB
     }
 }
 
-/// Calls `visit` with key, made a label's name, and value of each pair of `line` whose value is in order. An error (strict only) is the text of its details.
+/// Calls `visit` with the sanitised key and the value of each valid pair. Fails only in strict mode, with the error details.
 pub(crate) fn each_pair(line: &[u8], strict: bool, buffers: &mut LogfmtBuffers, mut visit: impl FnMut(&[u8], &[u8])) -> Result<(), String> {
     let LogfmtBuffers { key, value, .. } = buffers;
     written_pairs(line, strict, value, |name, value| {
@@ -91,9 +91,9 @@ pub(crate) fn each_pair(line: &[u8], strict: bool, buffers: &mut LogfmtBuffers, 
     })
 }
 
-/// Calls `visit` with key, as it is written, and value of each pair of `line` that is in order; the others are passed over.
+/// Calls `visit` with the raw key and the value of each valid pair in `line`. Malformed pairs are skipped.
 ///
-/// A key alone has an empty value. `buffer` is for values with escapes.
+/// A bare key has an empty value. `buffer` is scratch space for unescaping.
 pub fn logfmt_pairs(line: &str, buffer: &mut Vec<u8>, mut visit: impl FnMut(&str, &str)) {
     let visit = |key: &[u8], value: &[u8]| {
         if let (Ok(key), Ok(value)) = (std::str::from_utf8(key), std::str::from_utf8(value)) {
@@ -121,7 +121,7 @@ fn written_pairs(line: &[u8], strict: bool, buffer: &mut Vec<u8>, mut visit: imp
     Ok(())
 }
 
-/// The key that an expression names: a bare word, or a text in quotes. The error says what is wrong with it.
+/// Parses a key expression: a bare word or a quoted string.
 pub(crate) fn parse_key(text: &str) -> Result<String, String> {
     let text = text.trim();
     if text.is_empty() {
@@ -137,7 +137,7 @@ pub(crate) fn parse_key(text: &str) -> Result<String, String> {
     }
 }
 
-/// Makes a label of a value and whether it holds escapes. There is no name where the key is none.
+/// Sets a label, unescaping the value if needed. `name` is `None` if the key is invalid.
 #[inline]
 fn put(
     name: Option<&[u8]>,
@@ -164,7 +164,7 @@ struct Scanner<'a> {
 }
 
 impl<'a> Scanner<'a> {
-    /// The next pair. After an error `at` is the place of it.
+    /// The next pair. After an error, `at` is the error's position.
     #[inline]
     fn next(&mut self) -> Option<Result<Pair<'a>, &'static str>> {
         while *self.bytes.get(self.at)? <= b' ' {
@@ -188,7 +188,7 @@ impl<'a> Scanner<'a> {
         Some(Ok(Pair { key: &self.bytes[start..self.at], value: &[], escaped: false, value_from: None }))
     }
 
-    /// The value behind `=`, without quotes, and whether it holds escapes.
+    /// The value after `=`, without quotes, and whether it has escapes.
     #[inline]
     fn value(&mut self) -> Result<(&'a [u8], bool), &'static str> {
         let start = self.at;
@@ -217,7 +217,7 @@ impl<'a> Scanner<'a> {
         Err("unterminated quoted value")
     }
 
-    /// Passes everything up to the next blank.
+    /// Skips to the next whitespace.
     fn skip_word(&mut self) {
         while self.bytes.get(self.at).is_some_and(|b| *b > b' ') {
             self.at += 1;

@@ -1,4 +1,4 @@
-//! Evaluation over batches of columns: filters, parsers, counts per window, and the answers made of them.
+//! Evaluation over column batches: filters, parsers, windowed counts and results.
 
 mod batch;
 mod binary;

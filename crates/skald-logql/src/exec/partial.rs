@@ -1,4 +1,4 @@
-//! What a leaf counted over rows that never change, kept to be used again by other queries.
+//! A leaf's counts over immutable rows, in a form that other queries can reuse.
 
 use super::error::EvalError;
 use super::leaf::{Failure, LeafState, LeafValue, RangeLeaf};
@@ -7,14 +7,14 @@ use super::steps::{Differences, Windows};
 use skald_model::Timestamp;
 use std::sync::Arc;
 
-/// The counts of a leaf over some rows, under steps that depend on those rows and not on a query's start and end.
+/// A leaf's counts over some rows. Its steps depend on those rows, not on a query's start and end.
 ///
-/// Any leaf of the same [`RangeLeaf::fragment`] can add it: the steps that both have in common are counted.
+/// Any leaf with the same [`RangeLeaf::fragment`] can add it; only the steps they have in common are counted.
 #[derive(Debug)]
 pub struct PartialState {
     fragment: Option<Arc<str>>,
     windows: Windows,
-    /// Keys of the series, end to end, and where each ends.
+    /// The concatenated series keys and their end offsets.
     keys: Vec<u8>,
     ends: Vec<usize>,
     /// By series, as in the state.
@@ -26,20 +26,20 @@ pub struct PartialState {
 }
 
 impl RangeLeaf {
-    /// Text of all that decides what the leaf makes of a row, and of where its steps are, but not of its first and last step. Leaves of
-    /// equal fragments count equal rows alike. `None` when a row may count differently from query to query.
+    /// A key for everything that determines how the leaf evaluates a row and aligns its steps, excluding its first and last step. Leaves
+    /// with equal fragments count the same rows identically. `None` if a row's result can differ between queries.
     pub fn fragment(&self) -> Option<&Arc<str>> {
         self.fragment.as_ref()
     }
 
-    /// Whether all rows count in one and the same window. Partial states of such leaves hold all of their rows, whichever the window was.
+    /// Whether the leaf has a single window. Its partial states then include all their rows, whichever window it was.
     pub fn has_one_window(&self) -> bool {
         self.windows.steps.count() == 1
     }
 }
 
 impl LeafValue {
-    /// What is kept of rows; functions that keep the same have their states in common.
+    /// Names the kind of state that is kept. Functions with the same kind can share states.
     pub(crate) fn kept(self) -> &'static str {
         match self {
             LeafValue::Count | LeafValue::Rate => "rows",
@@ -50,15 +50,15 @@ impl LeafValue {
 }
 
 impl LeafState {
-    /// Nothing counted yet, of rows that are between two times, under all steps that may see them: also those that the leaf has not.
+    /// An empty state for rows between `min` and `max`. It covers every step that could include them, even outside the leaf's range.
     ///
-    /// `None` when there are too many, or the leaf has a single step that does not see both times.
+    /// `None` if there are too many steps, or if the leaf has a single window that does not contain both times.
     pub fn of_part(leaf: Arc<RangeLeaf>, min: Timestamp, max: Timestamp) -> Option<Self> {
         let windows = leaf.windows.around(min.0, max.0)?;
         Some(LeafState::over(leaf, windows))
     }
 
-    /// The counts of a state made by [`LeafState::of_part`], in as little memory as they can have.
+    /// Compacts a state created by [`LeafState::of_part`].
     pub fn into_partial(self) -> PartialState {
         let LeafState { leaf, windows, series, mut rows, mut bytes, mut samples, failed, .. } = self;
         let steps = windows.steps.count();
@@ -79,7 +79,7 @@ impl LeafState {
         PartialState { fragment: leaf.fragment.clone(), windows, keys, ends, rows, bytes, samples, failed, heap_bytes }
     }
 
-    /// Adds what a leaf of the same fragment counted over other rows. An entry with an error fails this query too, wherever it is.
+    /// Adds a partial state with the same fragment that covers different rows. An error in any of its entries fails this query too.
     ///
     /// # Errors
     /// [`EvalError::TooManySeries`].
@@ -120,13 +120,13 @@ impl LeafState {
 }
 
 impl PartialState {
-    /// Whether an entry carried an error. Whether that fails a query depends on its first and last step, so that only one that sees all of
-    /// the rows may add it.
+    /// Whether an entry had an error. Whether that fails a query depends on its time range, so only a query that covers all the rows may
+    /// add such a state.
     pub fn has_failed(&self) -> bool {
         self.failed.is_some()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.heap_bytes
     }

@@ -3,17 +3,17 @@
 use crate::regex::{Flags, compile as compile_with};
 use ::regex::bytes::Regex;
 
-/// Compiles a regular expression that may match anywhere. The error is the text for the user.
+/// Compiles an unanchored regular expression. The error is a message for the user.
 pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
     compile_with(pattern, Flags::SEARCH).map_err(|error| error.to_string())
 }
 
-/// Compiles one that has to match the whole text; the dot then excludes line feeds.
+/// Compiles an anchored regular expression in which `.` does not match newlines.
 pub(crate) fn compile_anchored(pattern: &str) -> Result<Regex, String> {
     compile_with(pattern, Flags::WHOLE).map_err(|error| error.to_string())
 }
 
-/// Compiles one of a stream selector: it has to match the whole text, and the dot matches line feeds.
+/// Compiles a stream selector's regular expression: anchored, with `.` matching newlines.
 pub(crate) fn compile_selector(pattern: &str) -> Result<Regex, String> {
     compile_with(pattern, Flags::SELECTOR).map_err(|error| error.to_string())
 }

@@ -1,13 +1,13 @@
 use crate::pattern::{Part, parts};
 use memchr::memmem;
 
-/// The pattern of `|>`: texts with something between them.
+/// The pattern of `|>`: literals separated by wildcards.
 #[derive(Debug)]
 pub struct LinePattern {
     literals: Vec<memmem::Finder<'static>>,
-    /// Whether a wildcard stands before the first literal.
+    /// Whether the pattern starts with a wildcard.
     open_start: bool,
-    /// Whether a wildcard stands behind the last literal.
+    /// Whether the pattern ends with a wildcard.
     open_end: bool,
 }
 
@@ -15,7 +15,7 @@ impl LinePattern {
     /// Reads a pattern.
     ///
     /// # Errors
-    /// The text for the user, where captures have names or stand side by side.
+    /// A message for the user if captures are named or adjacent.
     pub fn parse(text: &str) -> Result<Self, String> {
         let parts = parts(text);
         for (at, part) in parts.iter().enumerate() {
@@ -36,12 +36,12 @@ impl LinePattern {
         Ok(LinePattern { literals: parts.iter().filter_map(literal).collect(), open_start, open_end })
     }
 
-    /// Texts that a matching line holds.
+    /// The literals that every matching line contains.
     pub(crate) fn literals(&self) -> impl Iterator<Item = &[u8]> {
         self.literals.iter().map(memmem::Finder::needle)
     }
 
-    /// Whether the texts follow each other in `line`, each at its first place, with at least a byte for each wildcard.
+    /// Whether the literals appear in order in `line`, taking the first occurrence of each, with at least one byte per wildcard.
     pub fn matches(&self, line: &[u8]) -> bool {
         let mut at = 0;
         for (i, literal) in self.literals.iter().enumerate() {

@@ -28,31 +28,29 @@ pub struct Needs {
 }
 
 impl Needs {
-    /// All of every entry.
+    /// Complete entries.
     pub(crate) const EVERYTHING: Needs = Needs { lines: LineNeed::Bytes, columns: Columns::All };
 }
 
-/// What of lines has to be read.
+/// How much line data must be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LineNeed {
     None,
-    /// Where they end.
+    /// Only the lengths.
     Lengths,
-    /// All of them.
+    /// The full lines.
     Bytes,
 }
 
 /// Which metadata columns have to be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Columns {
-    /// Every one.
     All,
-    /// Those of these names.
     Names(BTreeSet<String>),
 }
 
 impl Columns {
-    /// Whether the column `name` is needed. Errors always are.
+    /// Whether column `name` is needed. Error columns always are.
     pub fn contains(&self, name: &str) -> bool {
         match self {
             Columns::All => true,
@@ -60,7 +58,7 @@ impl Columns {
         }
     }
 
-    /// Adds what a template looks at.
+    /// Adds the columns that a template reads.
     pub(crate) fn add_fields(&mut self, template: &Template) {
         if template.sees_all_labels() {
             *self = Columns::All;
@@ -68,10 +66,10 @@ impl Columns {
         template.fields().iter().for_each(|name| self.add(name));
     }
 
-    /// Adds what the label `name` can come from.
+    /// Adds the columns that label `name` can come from.
     pub(crate) fn add(&mut self, name: &str) {
         if let Columns::Names(names) = self {
-            // Metadata under a name of the stream is seen under the longer name.
+            // Metadata that collides with a stream label appears with the `_extracted` suffix.
             for name in [name, name.strip_suffix(EXTRACTED).unwrap_or(name)] {
                 if name != ERROR && !names.contains(name) {
                     names.insert(name.to_owned());
@@ -100,7 +98,7 @@ pub(crate) enum Step {
     Decolorize,
     LineFormat(Box<LineFormatter>),
     LabelFormat(LabelFormatter),
-    /// A line filter behind a step that changes lines.
+    /// A line filter after a step that changes lines.
     Line(LineMatcher),
     Drop(Vec<Named>),
     Keep(Vec<Named>),
@@ -115,7 +113,7 @@ impl Step {
         )
     }
 
-    /// Whether later steps see another line.
+    /// Whether it may change the line.
     pub(crate) fn changes_line(&self) -> bool {
         matches!(self, Step::Unpack | Step::Decolorize | Step::LineFormat(_))
     }
@@ -126,7 +124,7 @@ impl Step {
         by_template || self.is_parser() || self.changes_line() || matches!(self, Step::Line(_))
     }
 
-    /// Whether it may make something else of an entry at another time.
+    /// Whether its result may depend on the current time.
     fn sees_clock(&self) -> bool {
         match self {
             Step::LineFormat(format) => format.template().sees_clock(),
@@ -135,7 +133,7 @@ impl Step {
         }
     }
 
-    /// What the patterns of its templates cost, in the measure of [`crate::regex::cost`].
+    /// The total [`crate::regex::cost`] of the patterns in its templates.
     pub(crate) fn template_cost(&self) -> usize {
         match self {
             Step::LineFormat(format) => format.template().regex_cost(),
@@ -144,18 +142,18 @@ impl Step {
         }
     }
 
-    /// Whether it looks at more of an entry than its labels.
+    /// Whether it reads more than an entry's labels.
     fn reads_entry(&self) -> bool {
         self.reads_line() || matches!(self, Step::LabelFormat(_))
     }
 }
 
-/// What parsers are told about the rest of the query. It decides which labels, and which errors, are seen.
+/// Parser hints derived from the rest of the query. They affect which labels and errors appear.
 #[derive(Debug, Default)]
 pub(crate) struct Hints {
     /// Labels to extract; `None` extracts all. Parsers stop when they have found them all.
     pub(crate) required: Option<Vec<String>>,
-    /// Filters that are asked as soon as a parser writes their label.
+    /// Filters that run as soon as a parser extracts their label.
     pub(crate) early: Vec<(String, Test)>,
     /// Whether entries with an error are counted instead of failing the query.
     pub(crate) preserve_errors: bool,
@@ -167,48 +165,47 @@ pub struct Pipeline {
     parts: PipelineParts,
 }
 
-/// What a pipeline is made of.
 #[derive(Debug)]
 pub(crate) struct PipelineParts {
-    /// Asked of many lines at a time, before anything is done with single entries.
+    /// Run over many lines at once, before any per-entry step.
     pub(crate) line_filters: Vec<LineMatcher>,
-    /// What steps demand of lines.
+    /// Line filters implied by the steps.
     pub(crate) implied: Vec<ImpliedFilter>,
     pub(crate) steps: Vec<Step>,
-    /// All of these, as they run.
+    /// All stages in execution order.
     pub(crate) stages: Vec<PlannedStage>,
     pub(crate) hints: Hints,
     pub(crate) needs: Needs,
     pub(crate) probe: Probe,
     pub(crate) reduction: Reduction,
     pub(crate) stream_tests: Vec<StreamTest>,
-    /// How many of the first steps are filters that columns may decide.
+    /// The number of leading steps that can be evaluated on columns.
     pub(crate) by_column: usize,
-    /// Names of the rewrites that made a difference, for people.
+    /// Names of the rewrites that had an effect, for display.
     pub(crate) rewrites: Vec<&'static str>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedStage {
-    /// As the query could say it.
+    /// The stage as LogQL.
     pub text: String,
     pub runs: StageRuns,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StageRuns {
-    /// On columns and stream labels; where they do not decide it, row by row.
+    /// On columns and stream labels, falling back to row by row.
     ByColumn,
     /// On the bytes of many lines at a time.
     OverLines,
-    /// The same; a label filter implies it.
+    /// Like `OverLines`, but implied by a label filter.
     OverLinesImplied,
     /// Entry by entry.
     ByRow,
 }
 
 impl StageRuns {
-    /// For people.
+    /// The display name.
     pub fn name(self) -> &'static str {
         match self {
             StageRuns::ByColumn => "by column",
@@ -224,36 +221,36 @@ impl StageRuns {
 pub struct Entry<'a> {
     pub row: usize,
     pub timestamp: Timestamp,
-    /// Its line; the one of the batch where no stage changed it.
+    /// The line after all stages.
     pub line: &'a [u8],
     pub labels: &'a RowLabels,
 }
 
-/// Buffers of a run, used again for the next one.
+/// Buffers reused across runs.
 #[derive(Debug, Default)]
 pub struct Scratch {
     pub(crate) row: RowLabels,
     parsers: ParserBuffers,
-    /// The line, where a step changed it.
+    /// The line, if a step changed it.
     line: Vec<u8>,
     line_changed: bool,
-    /// What stages do, where it is to be seen.
+    /// Set if profiling is on.
     pub(crate) profile: Option<Box<Profile>>,
 }
 
 impl Scratch {
-    /// For runs of `pipeline`; with a clock they are profiled.
+    /// Scratch space for `pipeline`. Passing a clock turns profiling on.
     pub(crate) fn for_runs(pipeline: &Pipeline, clock: Option<&ProfileClock>) -> Self {
         let profile = clock.map(|clock| Box::new(Profile::new(clock.clone(), pipeline.parts.stages.len())));
         Scratch { profile, ..Scratch::default() }
     }
 
-    /// The line of the entry that went through last; `original` unless a step changed it.
+    /// The last processed entry's line: `original`, unless a step changed it.
     pub(crate) fn line<'a>(&'a self, original: &'a [u8]) -> &'a [u8] {
         if self.line_changed { &self.line } else { original }
     }
 
-    /// Length of that line, where a step changed it.
+    /// Length of the last processed line, if a step changed it.
     pub(crate) fn changed_line_len(&self) -> Option<usize> {
         self.line_changed.then_some(self.line.len())
     }
@@ -264,7 +261,7 @@ struct ParserBuffers {
     json: JsonBuffers,
     logfmt: LogfmtBuffers,
     put: PutBuffers,
-    /// The line that a step makes.
+    /// A step's output line.
     line: Vec<u8>,
 }
 
@@ -273,7 +270,7 @@ impl Pipeline {
         Pipeline { parts }
     }
 
-    /// What has to be read.
+    /// The parts of each entry that must be read.
     pub fn needs(&self) -> &Needs {
         &self.parts.needs
     }
@@ -283,17 +280,17 @@ impl Pipeline {
         &self.parts.reduction
     }
 
-    /// What every entry that passes satisfies.
+    /// A necessary condition for an entry to pass.
     pub fn block_probe(&self) -> &Probe {
         &self.parts.probe
     }
 
-    /// False when the stream's labels alone keep all its entries from passing.
+    /// False if the stream labels alone rule out all its entries.
     pub fn stream_can_match(&self, labels: &Labels) -> bool {
         self.parts.stream_tests.iter().all(|test| test.can_match(&self.parts.steps, labels))
     }
 
-    /// Names and values: entries of a stream that has a label of the name pass only where it has one of the values.
+    /// The allowed values per label. A stream that has the label can match only with one of these values.
     pub fn label_values(&self) -> impl Iterator<Item = (&str, Vec<String>)> {
         self.parts.stream_tests.iter().filter_map(|test| test.values(&self.parts.steps))
     }
@@ -303,7 +300,7 @@ impl Pipeline {
         self.parts.implied.iter().map(ImpliedFilter::text)
     }
 
-    /// Everything that entries pass, in the order in which it runs.
+    /// All stages in execution order.
     pub fn stages(&self) -> &[PlannedStage] {
         &self.parts.stages
     }
@@ -318,32 +315,31 @@ impl Pipeline {
         self.parts.hints.preserve_errors
     }
 
-    /// Whether it looks at more of entries than their labels.
+    /// Whether it reads more than an entry's labels.
     pub(crate) fn reads_entries(&self) -> bool {
         !self.parts.line_filters.is_empty() || self.parts.steps.iter().any(Step::reads_entry)
     }
 
-    /// Whether every entry passes, whatever it holds.
+    /// Whether every entry passes, regardless of content.
     pub fn passes_everything(&self) -> bool {
         self.parts.line_filters.is_empty() && !self.parts.steps.iter().any(|step| matches!(step, Step::Filter(_) | Step::Line(_)))
     }
 
-    /// Whether it may make something else of an entry at another time.
+    /// Whether its result may depend on the current time.
     pub(crate) fn sees_clock(&self) -> bool {
         self.parts.steps.iter().any(Step::sees_clock)
     }
 
-    /// What the patterns of its templates cost, in the measure of [`crate::regex::cost`].
+    /// The total [`crate::regex::cost`] of the patterns in its templates.
     pub(crate) fn template_cost(&self) -> usize {
         self.parts.steps.iter().map(Step::template_cost).sum()
     }
 
-    /// What parsers are told about the rest of the query.
     pub(crate) fn hints(&self) -> &Hints {
         &self.parts.hints
     }
 
-    /// The selected rows that columns, and reduced lines where the batch has them, do not keep from passing. Lines need not be there.
+    /// The selected rows not ruled out by columns or reduced lines. `batch` does not need full lines.
     pub(crate) fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let (Some(reduced), Some(fields)) = (&batch.reduced, self.parts.reduction.fields()) else {
             return self.select_by_column(batch, selection, &mut None).0;
@@ -364,12 +360,12 @@ impl Pipeline {
         selection.filter(batch.len(), |row| *known[reduced.ids[row] as usize].get_or_insert_with(|| passes(row)))
     }
 
-    /// Whether entries with equal lines and metadata come out equal, whatever their timestamps are.
+    /// Whether the result is independent of entry timestamps.
     pub(crate) fn ignores_timestamps(&self) -> bool {
         !self.parts.steps.iter().any(|step| matches!(step, Step::LineFormat(_) | Step::LabelFormat(_)))
     }
 
-    /// The rows that pass what can be decided column by column, and the first step that is left to decide row by row.
+    /// Applies the filters that work on whole columns. Returns the remaining rows and the first step to run row by row.
     pub(crate) fn select(&self, batch: &Batch<'_>, selection: &Selection, profile: &mut Option<Box<Profile>>) -> (Selection, usize) {
         assert!(
             batch.lines.is_some() || batch.reduced.is_some() || self.parts.needs.lines == LineNeed::None,
@@ -394,7 +390,7 @@ impl Pipeline {
         (selection, done)
     }
 
-    /// The rows that pass the first steps, as far as columns decide them, and the number of these steps.
+    /// Applies as many leading steps as columns can decide. Returns the remaining rows and the number of steps applied.
     fn select_by_column(&self, batch: &Batch<'_>, selection: &Selection, profile: &mut Option<Box<Profile>>) -> (Selection, usize) {
         let len = batch.len();
         let mut selection = selection.clone();
@@ -402,7 +398,7 @@ impl Pipeline {
         for step in &self.parts.steps[..self.parts.by_column] {
             let condition = match step {
                 Step::Filter(condition) => condition,
-                // Nothing before can have failed, so there is no error to drop but one of metadata.
+                // No earlier step can have failed, so an error to drop could only come from metadata.
                 Step::Drop(items) if items.iter().all(Named::is_of_error) && !batch.columns.iter().any(|c| names_error(c.name())) => {
                     done += 1;
                     continue;
@@ -443,7 +439,7 @@ impl Pipeline {
         self.parts.steps[first..].iter().all(|step| self.run_step(step, entry, scratch))
     }
 
-    /// The same, and notes what each step does.
+    /// Like `run_steps`, but profiles each step.
     fn run_steps_profiled(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         let Some(mut profile) = scratch.profile.take() else { return false };
         let over_lines = self.parts.line_filters.len() + self.parts.implied.len();
@@ -543,7 +539,7 @@ impl Pipeline {
         true
     }
 
-    /// Runs the stages over the selected rows and gives `sink` each entry that passes, in `direction` by row, until it breaks.
+    /// Runs the stages over the selected rows in `direction` and calls `sink` with each entry that passes, until it breaks.
     pub fn run(
         &self,
         batch: &Batch<'_>,
@@ -564,7 +560,7 @@ impl Pipeline {
                 return ControlFlow::Continue(());
             }
             stats.matched += 1;
-            // Filters have not looked at this line, its reader will.
+            // Count the line here if no stage has read it, because the sink will.
             stats.line_bytes += if self.reads_entries() { 0 } else { line.len() as u64 };
             let line = scratch.line(line);
             sink(&Entry { row, timestamp: Timestamp(batch.timestamps[row]), line, labels: &scratch.row })
@@ -577,14 +573,14 @@ impl Pipeline {
         stats
     }
 
-    /// What looking at the selected rows costs.
+    /// The stats for processing the selected rows.
     pub(crate) fn stats(&self, batch: &Batch<'_>, selection: &Selection) -> Stats {
         let len = batch.len();
         let lines = batch.lines.filter(|_| self.reads_entries());
         Stats { rows: selection.len(len) as u64, matched: 0, line_bytes: lines.map_or(0, |lines| lines.selected_bytes(selection)) }
     }
 
-    /// Places of the columns that are needed.
+    /// Indices of the needed columns.
     pub(crate) fn columns(&self, columns: &[Column]) -> Vec<usize> {
         (0..columns.len()).filter(|at| self.parts.needs.columns.contains(columns[*at].name())).collect()
     }

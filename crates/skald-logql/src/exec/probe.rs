@@ -1,15 +1,15 @@
 use regex_syntax::hir::{Class, Hir, HirKind};
 
-/// What every matching entry must satisfy: a question that filters of blocks can answer.
+/// A necessary condition for an entry to match, in a form that block filters can test.
 ///
-/// It never leaves out a matching entry; entries that satisfy it need not match.
+/// It allows false positives but no false negatives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Probe {
-    /// All hold; without members everything may match.
+    /// All members hold. True if empty.
     All(Vec<Probe>),
-    /// One holds; without members nothing can match.
+    /// At least one member holds. False if empty.
     Any(Vec<Probe>),
-    /// The line holds these bytes.
+    /// The line contains these bytes.
     Contains {
         /// The bytes, never empty.
         literal: Vec<u8>,
@@ -30,7 +30,7 @@ impl Probe {
     /// Holds for everything.
     pub(crate) const ANYTHING: Probe = Probe::All(Vec::new());
 
-    /// Whether it holds, given answers about literals (`bytes, ignore_case`) and metadata (`name, value`; no value asks for any).
+    /// Evaluates the probe with callbacks for literals (`bytes, ignore_case`) and metadata (`name, value`; `None` means any value).
     pub fn may_match(&self, contains: &mut dyn FnMut(&[u8], bool) -> bool, metadata: &mut dyn FnMut(&str, Option<&str>) -> bool) -> bool {
         match self {
             Probe::All(members) => members.iter().all(|member| member.may_match(contains, metadata)),
@@ -46,7 +46,7 @@ impl Probe {
         matches!(self, Probe::All(members) if members.is_empty())
     }
 
-    /// Names of metadata that it asks about, each once.
+    /// The distinct metadata names in the probe.
     pub fn metadata_names(&self) -> Vec<&str> {
         let mut names = Vec::new();
         self.add_names(&mut names);
@@ -88,7 +88,7 @@ impl Probe {
         if flat.len() == 1 { flat.remove(0) } else { Probe::Any(flat) }
     }
 
-    /// The literals, one of which any match holds, best choice of those that must all be there; empty when there is no useful choice.
+    /// Every match contains one of these literals. Picks the best set if several are required; empty if none is useful.
     pub(crate) fn best_literals(&self) -> Vec<(&[u8], bool)> {
         match self {
             Probe::Contains { literal, ignore_case } => vec![(literal, *ignore_case)],
@@ -110,7 +110,7 @@ impl Probe {
     }
 }
 
-/// For people: `(word & (other | name=value))`; `/i` marks what is looked for in any case, `name=?` metadata of any value.
+/// Prints `(word & (other | name=value))`. `/i` marks a case-insensitive literal, and `name=?` metadata with any value.
 impl std::fmt::Display for Probe {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut join = |members: &[Probe], by: &str| {
@@ -132,7 +132,7 @@ impl std::fmt::Display for Probe {
     }
 }
 
-/// What every text that `pattern` matches holds. `pattern` is known to compile.
+/// The literals that every match of `pattern` must contain. `pattern` must be valid.
 pub(crate) fn required(pattern: &str) -> Probe {
     let parsed = regex_syntax::ParserBuilder::new().utf8(false).build().parse(pattern);
     parsed.map_or(Probe::ANYTHING, |hir| of_hir(&hir))
@@ -194,7 +194,7 @@ fn concat(parts: &[Hir]) -> Probe {
     Probe::all(run.done)
 }
 
-/// The ASCII letter, lower case, that a class holds in its cases and nothing else.
+/// If a class is exactly the case variants of one ASCII letter, that letter in lower case.
 fn folded_letter(class: &Class) -> Option<u8> {
     let fold = |c: char| match c {
         '\u{212a}' => Some(b'k'),

@@ -1,14 +1,13 @@
-//! What each stage of a pipeline did, for those who ask to see it. Others do not pay for it.
+//! Per-stage pipeline profiling. Costs nothing when turned off.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A clock that only runs forward, in nanoseconds from anywhere.
+/// A monotonic clock, in nanoseconds from an arbitrary origin.
 #[derive(Clone)]
 pub struct ProfileClock(Arc<dyn Fn() -> u64 + Send + Sync>);
 
 impl ProfileClock {
-    /// Reads the time by `now`.
     pub fn new(now: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         ProfileClock(Arc::new(now))
     }
@@ -26,21 +25,18 @@ impl fmt::Debug for ProfileClock {
     }
 }
 
-/// What the stages of a pipeline did so far, in the order of [`Pipeline::stages`](super::Pipeline::stages).
+/// Measurements for each stage, in the order of [`Pipeline::stages`](super::Pipeline::stages).
 #[derive(Debug, Clone)]
 pub struct Profile {
     clock: ProfileClock,
     stages: Vec<StageProfile>,
 }
 
-/// What one stage did.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StageProfile {
-    /// Rows that it was given.
     pub rows_in: u64,
-    /// Rows that it let pass.
     pub rows_out: u64,
-    /// Time spent, that of reading the clock included.
+    /// Time spent, including clock overhead.
     pub nanos: u64,
 }
 
@@ -49,7 +45,6 @@ impl Profile {
         Profile { clock, stages: vec![StageProfile::default(); stages] }
     }
 
-    /// By stage.
     pub fn stages(&self) -> &[StageProfile] {
         &self.stages
     }

@@ -11,11 +11,11 @@ use std::ops::RangeInclusive;
 pub enum Reduction {
     /// Every byte may matter.
     None,
-    /// Only negative line filters read lines: one that does not satisfy the probe may be given as an empty line.
+    /// Only negative line filters read lines, so a line that fails the probe may be replaced with an empty one.
     EmptyUnless(Probe),
-    /// These fields of well-formed JSON and logfmt lines are all that is read.
+    /// Only these fields of well-formed JSON and logfmt lines are read.
     Fields(FieldUse),
-    /// These fields decide which entries the first label filters drop. The lines of the others are needed whole.
+    /// The first label filters need only these fields. Entries that pass them need their whole lines.
     FieldsFirst(FieldUse),
 }
 
@@ -31,9 +31,9 @@ impl Reduction {
 /// The fields that the first steps of a pipeline use.
 #[derive(Debug, Clone, Default)]
 pub struct FieldUse {
-    /// How many steps these are.
+    /// The number of those steps.
     pub(crate) steps: usize,
-    /// Labels, without the suffix of a name that is taken.
+    /// Label names, without the `_extracted` suffix.
     pub(crate) names: BTreeSet<String>,
     /// The keys that JSON paths begin with.
     pub(crate) paths: Vec<Vec<String>>,
@@ -55,7 +55,7 @@ impl FieldUse {
         self.names.insert(name.trim_end_matches(EXTRACTED).to_owned());
     }
 
-    /// Whether metadata of this name can change what filters among the steps decide.
+    /// Whether metadata with this name can affect the filters in these steps.
     pub(crate) fn sees_metadata(&self, name: &str) -> bool {
         names_error(name) || self.names.contains(name.trim_end_matches(EXTRACTED))
     }
@@ -67,7 +67,7 @@ impl FieldUse {
         parser == FieldParser::Logfmt || !self.has_logfmt
     }
 
-    /// Whether the value behind these keys is used.
+    /// Whether the value at this key path is used.
     pub fn needs(&self, keys: &[&[u8]]) -> bool {
         let mut name = Vec::new();
         keys.iter().for_each(|key| push_path(&mut name, key));
@@ -75,7 +75,7 @@ impl FieldUse {
             || self.paths.iter().any(|path| path.iter().map(String::as_bytes).eq(keys.iter().copied()))
     }
 
-    /// False when no entry passes. `range` gives the bounds of a label whose values are all numbers, where nothing but the parser sets it.
+    /// False if no entry can pass. `range` returns a label's bounds if all its values are numbers and only the parser sets it.
     pub fn can_pass(&self, range: impl Fn(FieldParser, &str) -> Option<RangeInclusive<f64>>) -> bool {
         self.comparisons.iter().all(|Comparison { parser, name, op, value }| {
             range(*parser, name).is_none_or(|range| match op {

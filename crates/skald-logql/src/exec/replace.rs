@@ -12,14 +12,14 @@ pub(crate) struct Replacer {
 }
 
 impl Replacer {
-    /// Compiles the arguments. The error is the text for the user.
+    /// The error is a message for the user.
     pub(crate) fn compile(replace: &LabelReplace) -> Result<Self, String> {
         let regex = pattern::compile_anchored(&replace.regex)?;
         let (src, dst, replacement) = (replace.src.clone(), replace.dst.clone(), replace.replacement.clone());
         Ok(Replacer { regex, src, dst, replacement })
     }
 
-    /// Where the whole source value matches, sets the destination; an empty value removes it.
+    /// Sets the destination if the whole source value matches. An empty result removes it.
     pub(crate) fn replace(&self, labels: &mut LabelSet) {
         let value = labels.get(&self.src).unwrap_or_default();
         let Some(captures) = self.regex.captures(value.as_bytes()) else { return };

@@ -4,16 +4,16 @@ use skald_model::Labels;
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// Name under which the error of an entry is seen.
+/// The label that holds an entry's error.
 pub const ERROR: &str = "__error__";
-/// Name under which the cause of the error is seen.
+/// The label that holds the error's details.
 pub(crate) const ERROR_DETAILS: &str = "__error_details__";
 /// Name that `keep` never removes.
 pub(crate) const PRESERVE_ERROR: &str = "__preserve_error__";
-/// Put behind a name that is taken.
+/// Suffix for a name that collides with an existing label.
 pub(crate) const EXTRACTED: &str = "_extracted";
 
-/// Whether metadata of this name sets the error of entries, or its cause.
+/// Whether `name` is the error or error details label.
 pub(crate) fn names_error(name: &str) -> bool {
     name == ERROR || name == ERROR_DETAILS
 }
@@ -30,11 +30,11 @@ pub enum Category {
 
 /// The labels of one entry on its way through a pipeline.
 ///
-/// Names and values stand in one buffer that is used again for the next entry.
+/// Names and values share one buffer, which is reused for the next entry.
 #[derive(Debug)]
 pub struct RowLabels {
     stream: Labels,
-    /// Places of stream labels that were dropped or renamed, in name order.
+    /// Stream labels that were dropped or renamed, as indices into the stream's sorted labels.
     masked: Vec<usize>,
     slots: Vec<Slot>,
     text: Vec<u8>,
@@ -84,7 +84,7 @@ impl RowLabels {
         }
     }
 
-    /// Adds structured metadata; a name that the stream has gets a suffix.
+    /// Adds structured metadata. A name that collides with a stream label gets a suffix.
     pub(crate) fn add_metadata(&mut self, name: &str, value: &[u8]) {
         match name {
             ERROR => self.error = Some(Cow::Owned(text(value).into_owned())),
@@ -113,7 +113,7 @@ impl RowLabels {
             .position(|slot| (slot.name.end - slot.name.start) as usize == name.len() && wanted(slot) && self.bytes(&slot.name) == name)
     }
 
-    /// Value of `name`: what metadata or a stage set, else the stream's. Errors are not labels here.
+    /// The value set by metadata or a stage, or else the stream's. Does not include the error labels.
     pub fn get(&self, name: &str) -> Option<&[u8]> {
         if let Some(at) = self.find(name.as_bytes(), |slot| slot.live) {
             return Some(self.bytes(&self.slots[at].value));
@@ -122,7 +122,7 @@ impl RowLabels {
         (!self.masked.contains(&at)).then(|| self.stream.value(at).as_bytes())
     }
 
-    /// Value under which [`RowLabels::for_each`] shows `name` first: errors are labels here.
+    /// The first value that [`RowLabels::for_each`] yields for `name`. Includes the error labels.
     pub(crate) fn visible(&self, name: &str) -> Option<&[u8]> {
         let error = match name {
             ERROR => self.error(),
@@ -145,7 +145,7 @@ impl RowLabels {
         self.find(name, |slot| slot.category == Category::Parsed).is_some()
     }
 
-    /// Writes a parsed label in place of any that metadata or a stage set.
+    /// Sets a parsed label, replacing any value from metadata or an earlier stage.
     pub(crate) fn set_parsed(&mut self, name: &[u8], value: &[u8]) {
         while let Some(at) = self.find(name, |_| true) {
             self.slots.swap_remove(at);
@@ -162,7 +162,7 @@ impl RowLabels {
         }
     }
 
-    /// Removes a label, whatever its name.
+    /// Removes a label, with no special handling of the error labels.
     pub(crate) fn remove_label(&mut self, name: &str) {
         while let Some(at) = self.find(name.as_bytes(), |slot| slot.live) {
             self.slots[at].live = false;
@@ -199,7 +199,7 @@ impl RowLabels {
         self.error.as_deref()
     }
 
-    /// Sets the error in place of one before.
+    /// Sets the error, replacing any earlier one.
     pub(crate) fn set_error(&mut self, error: &'static str, details: Option<&str>) {
         self.error = Some(Cow::Borrowed(error));
         self.details = details.map(str::to_owned);
@@ -209,7 +209,7 @@ impl RowLabels {
         self.details.as_deref()
     }
 
-    /// The cause of the error, where it is to be seen: alone it is not.
+    /// The error details. Hidden if they are the only difference from the stream's labels.
     pub(crate) fn visible_details(&self) -> Option<&str> {
         let changed = self.error.is_some() || !self.masked.is_empty() || !self.slots.is_empty();
         self.details.as_deref().filter(|_| changed)
@@ -249,7 +249,7 @@ impl RowLabels {
         LabelSet::from_pairs(pairs)
     }
 
-    /// Whether nothing but the stream's labels is there.
+    /// Whether the entry has exactly its stream's labels.
     pub(crate) fn is_stream_only(&self) -> bool {
         self.slots.is_empty() && self.masked.is_empty() && self.error.is_none()
     }

@@ -1,4 +1,4 @@
-/// The text of a sample value: shortest digits that read back the same, never an exponent; `NaN`, `+Inf`, `-Inf`.
+/// Formats a sample with the shortest digits that round-trip and no exponent, or as `NaN`, `+Inf` or `-Inf`.
 pub fn format_sample(value: f64) -> String {
     if value.is_nan() {
         "NaN".to_owned()

@@ -1,4 +1,4 @@
-//! Values of entries, folded as far as the steps that see them allow.
+//! Unwrapped values, pre-aggregated as far as their windows allow.
 
 use super::binary::mean_step;
 use super::bounds::Account;
@@ -7,7 +7,7 @@ use super::steps::{Shift, Span, Windows};
 use std::cmp::Ordering;
 use std::ops::Range;
 
-/// What becomes of the values in a window.
+/// How the values in a window are aggregated.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum SampleFold {
     Sum,
@@ -24,12 +24,12 @@ pub(crate) enum SampleFold {
 }
 
 impl SampleFold {
-    /// Whether it has to see each value once all are there.
+    /// Whether the individual values must be kept until the end.
     pub(crate) fn keeps_values(self) -> bool {
         matches!(self, SampleFold::Quantile(_) | SampleFold::RateCounter)
     }
 
-    /// What it keeps of values; all that keep the same can be worked out from the same.
+    /// Names the kind of state that is kept. Functions with the same kind can share states.
     pub(crate) fn kept_text(self) -> &'static str {
         match self {
             SampleFold::Sum | SampleFold::Rate => "sum",
@@ -51,8 +51,8 @@ impl SampleFold {
 
 /// The values of one series.
 ///
-/// Values that are in the windows of the same steps are one segment. Segments follow each other in time, so the windows of a step
-/// are a run of segments, and the run only moves forward from step to step.
+/// Values that fall into the same set of windows form a segment. Segments are ordered by time, so each step's window is a contiguous run of
+/// segments that only moves forward.
 #[derive(Debug, Default)]
 pub(crate) struct Samples {
     segments: Vec<Segment>,
@@ -63,12 +63,12 @@ struct Segment {
     first: u32,
     end: u32,
     folded: Folded,
-    /// Only where they are kept.
+    /// Empty unless the fold keeps values.
     values: Vec<f64>,
     times: Vec<i64>,
 }
 
-/// A segment on its way to another process.
+/// The wire form of a segment.
 #[derive(prost::Message)]
 pub(super) struct SentSegment {
     #[prost(uint32, tag = "1")]
@@ -93,7 +93,7 @@ pub(super) struct SentSegment {
 #[derive(Debug, Clone, Copy)]
 struct Folded {
     count: u64,
-    /// Sum, mean, least, largest, first or last.
+    /// Sum, mean, minimum, maximum, first or last.
     value: f64,
     /// Sum of squared distances from the mean.
     squares: f64,
@@ -106,7 +106,7 @@ impl Folded {
         Folded { count: 1, value, squares: 0.0, at }
     }
 
-    /// Adds one value, of an entry that was added later.
+    /// Folds in the next value.
     fn add(&mut self, fold: SampleFold, value: f64, at: i64) {
         self.count += 1;
         match fold {
@@ -124,7 +124,7 @@ impl Folded {
         }
     }
 
-    /// Both together, `later` after this one.
+    /// Combines this with `later`, which follows it.
     fn with(&self, fold: SampleFold, later: &Folded) -> Folded {
         let (a, b) = (self, later);
         let count = a.count + b.count;
@@ -154,7 +154,7 @@ impl Folded {
         Folded { count, value, squares, at }
     }
 
-    /// Which of two values came first. At one time the lesser did, so that it does not matter in which order states are merged.
+    /// Orders by time, then by value, so that the order of merging states does not matter.
     fn is_before(&self, other: &Folded) -> bool {
         self.at.cmp(&other.at).then(self.value.total_cmp(&other.value)).is_lt()
     }
@@ -209,7 +209,7 @@ impl Segment {
 }
 
 impl Samples {
-    /// Adds the value of an entry at `at`, whose steps are `span`, and says how many bytes more it holds. Neighbours mostly share their span.
+    /// Adds a value at time `at` to the steps in `span`. Returns the memory growth in bytes. Consecutive values usually have the same span.
     pub(crate) fn add(&mut self, fold: SampleFold, span: Span, value: f64, at: i64) -> usize {
         let key = (span.first as u32, span.end as u32);
         let place = match self.segments.last().map(|last| last.key().cmp(&key)) {
@@ -238,10 +238,10 @@ impl Samples {
         }
     }
 
-    /// Adds what another counted over the same steps.
+    /// Merges `other`, which must have the same steps.
     pub(crate) fn merge(&mut self, fold: SampleFold, other: Samples) {
         let Some(first) = other.segments.first().map(Segment::key) else { return };
-        // Parts mostly follow each other in time: what lies before the other's first segment stays where it is.
+        // Parts usually arrive in time order, so leave the segments before the other's first one in place.
         let before = self.segments.partition_point(|segment| segment.key() < first);
         let mut mine = self.segments.split_off(before).into_iter().peekable();
         let mut theirs = other.segments.into_iter().peekable();
@@ -261,7 +261,7 @@ impl Samples {
         self.segments.extend(theirs);
     }
 
-    /// The values that are in the windows of `shift`'s steps, under its numbers.
+    /// Renumbers the steps with `shift`, dropping values outside the target's windows.
     pub(crate) fn shifted(&self, fold: SampleFold, shift: Shift) -> Samples {
         let mut shifted: Vec<Segment> = Vec::with_capacity(self.segments.len());
         for segment in &self.segments {
@@ -288,7 +288,7 @@ impl Samples {
         self.segments.into_iter().map(sent).collect()
     }
 
-    /// `None` unless the segments follow each other within so many steps.
+    /// `None` unless the segments are sorted and within `steps`.
     pub(super) fn from_sent(sent: Vec<SentSegment>, steps: usize) -> Option<Samples> {
         let segment = |SentSegment { first, end, count, value, squares, at, values, times }| {
             (first < end && end as usize <= steps).then_some(Segment {
@@ -303,12 +303,11 @@ impl Samples {
         segments.is_sorted_by(|one, two| one.key() < two.key()).then_some(Samples { segments })
     }
 
-    /// Whether there is no value.
     pub(crate) fn is_empty(&self) -> bool {
         self.segments.is_empty()
     }
 
-    /// Lets go of memory that is not used.
+    /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.segments.shrink_to_fit();
         for segment in &mut self.segments {
@@ -317,7 +316,7 @@ impl Samples {
         }
     }
 
-    /// Calls `visit` with each step that has values, and what they come to.
+    /// Calls `visit` with each step that has values, and their aggregate.
     ///
     /// # Errors
     /// [`EvalError::Interrupted`].
@@ -330,13 +329,13 @@ impl Samples {
     ) -> Result<(), EvalError> {
         if fold.keeps_values() {
             return self.each_run(windows.steps.count(), |step, run| {
-                // The values of a window are copied to be put in order.
+                // A window's values are copied for sorting.
                 account.check(16 * self.segments[run.clone()].iter().map(|segment| segment.values.len()).sum::<usize>())?;
                 visit(step, all_values(fold, &self.segments[run], windows, step));
                 Ok(())
             });
         }
-        // What the front of a run comes to, from each of its segments on; what came behind it is in `back`.
+        // `front` holds suffix aggregates for the older part of the run, and `back` the aggregate of the rest.
         let (mut front, mut front_end, mut back) = (Vec::new(), 0, None::<Folded>);
         let mut back_end = 0;
         let seconds = windows.range as f64 / 1e9;
@@ -364,7 +363,7 @@ impl Samples {
         })
     }
 
-    /// Calls `visit` with each step that has values, and the places of its segments.
+    /// Calls `visit` with each step that has values, and its range of segments.
     fn each_run(&self, steps: usize, mut visit: impl FnMut(usize, Range<usize>) -> Result<(), EvalError>) -> Result<(), EvalError> {
         let (mut from, mut end) = (0, 0);
         for step in 0..steps {
@@ -400,7 +399,7 @@ fn all_values(fold: SampleFold, run: &[Segment], windows: &Windows, step: usize)
     }
 }
 
-/// The `q`-quantile, between the two values next to it. What is no number counts as least.
+/// The `q`-quantile, interpolated between the two nearest values. NaN sorts lowest.
 fn quantile(q: f64, values: &mut [f64]) -> f64 {
     if values.is_empty() || q.is_nan() {
         return f64::NAN;
@@ -411,7 +410,7 @@ fn quantile(q: f64, values: &mut [f64]) -> f64 {
     if q > 1.0 {
         return f64::INFINITY;
     }
-    // With its sign set, what is no number comes first in the total order, which compares without a branch.
+    // A negative NaN sorts first under `total_cmp`, which is branch-free.
     values.iter_mut().for_each(|value| *value = if value.is_nan() { f64::NAN.copysign(-1.0) } else { *value });
     let order = f64::total_cmp;
     let rank = q * (values.len() - 1) as f64;
@@ -423,7 +422,7 @@ fn quantile(q: f64, values: &mut [f64]) -> f64 {
     lower * (1.0 - weight) + upper * weight
 }
 
-/// Increase per second of a counter that may have been reset, drawn out to the window's edges where samples come near them.
+/// Per-second increase of a counter, allowing for resets. Extrapolated to the window's edges if samples are near them.
 fn rate_counter(samples: &[(i64, f64)], window_end: i64, range: i64) -> f64 {
     let ([(first_at, first), .., (last_at, last)], seconds) = (samples, |nanos: i64| nanos as f64 / 1e9) else { return 0.0 };
     let mut delta = last - first;
@@ -473,7 +472,7 @@ mod tests {
         SampleFold::RateCounter,
     ];
 
-    /// The definition, over the values of one window in time order.
+    /// Reference implementation, over one window's values in time order.
     fn naive(fold: SampleFold, window: &[(i64, f64)], end: i64, range: i64) -> f64 {
         let values: Vec<f64> = window.iter().map(|(_, value)| *value).collect();
         let n = values.len() as f64;

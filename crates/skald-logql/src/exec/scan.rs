@@ -2,29 +2,28 @@
 
 const ONES: u64 = 0x0101_0101_0101_0101;
 const TOPS: u64 = 0x8080_8080_8080_8080;
-/// Behind so many bytes without a hit, long texts are left to `memchr`.
+/// Switch to `memchr` after this many bytes without a hit.
 const SHORT: usize = 32;
 
-/// A set bit for bytes that are `byte`. Of the set bits only the lowest is to be trusted.
+/// Sets a bit for each byte equal to `byte`. Only the lowest set bit is reliable.
 #[inline]
 pub(crate) fn equal(word: u64, byte: u8) -> u64 {
     below(word ^ (ONES * u64::from(byte)), 1)
 }
 
-/// A set bit for bytes less than `limit`, which is at most 128. Of the set bits only the lowest is to be trusted.
+/// Sets a bit for each byte below `limit`, which is at most 128. Only the lowest set bit is reliable.
 #[inline]
 pub(crate) fn below(word: u64, limit: u8) -> u64 {
     word.wrapping_sub(ONES * u64::from(limit)) & !word & TOPS
 }
 
-/// Eight bytes from `at` on, if there are so many.
+/// The eight bytes at `at`, if that many remain.
 #[inline]
 pub(crate) fn word(bytes: &[u8], at: usize) -> Option<u64> {
     bytes.get(at..)?.first_chunk().map(|chunk| u64::from_le_bytes(*chunk))
 }
 
-/// Place of the first byte from `at` on for which `test` sets a bit in words and `byte_test` holds. They must agree, and hold for no byte
-/// of 0xff.
+/// Finds the first matching byte at or after `at`. `test` checks words and `byte_test` single bytes; they must agree and never match 0xff.
 #[inline]
 pub(crate) fn find(bytes: &[u8], mut at: usize, test: impl Fn(u64) -> u64, byte_test: impl Fn(u8) -> bool) -> Option<usize> {
     while let Some(word) = word(bytes, at) {
@@ -38,13 +37,13 @@ pub(crate) fn find(bytes: &[u8], mut at: usize, test: impl Fn(u64) -> u64, byte_
     let Some(last) = bytes.last_chunk().filter(|_| !rest.is_empty()) else {
         return rest.iter().position(|byte| byte_test(*byte)).map(|found| at + found);
     };
-    // The last word once more, without what was looked at, filled up with bytes that are nothing.
+    // Reload the last word, shift out the bytes already checked, and pad with 0xff.
     let bits = 8 * rest.len() as u32;
     let hits = test(u64::from_le_bytes(*last) >> (64 - bits) | u64::MAX << bits);
     (hits != 0).then(|| at + hits.trailing_zeros() as usize / 8)
 }
 
-/// Place of the first `"` or `\` from `at` on.
+/// Finds the first `"` or `\` at or after `at`.
 #[inline]
 pub(crate) fn quote_or_escape(bytes: &[u8], at: usize) -> Option<usize> {
     let near = bytes.len().min(at.saturating_add(SHORT));

@@ -11,11 +11,11 @@ use std::fmt;
 #[derive(Debug, Clone)]
 pub struct Selector {
     matchers: Vec<Matcher>,
-    /// By matcher; only those with regular expressions have one.
+    /// One per matcher; `Some` for regex matchers.
     regexes: Vec<Option<Regex>>,
 }
 
-/// The LogQL text from which [`Selector::parse`] makes an equal selector.
+/// Prints LogQL that round-trips through [`Selector::parse`].
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::from("{");
@@ -34,12 +34,12 @@ impl Selector {
     /// Reads and compiles the text of a selector.
     ///
     /// # Errors
-    /// When it is no selector.
+    /// If the text is not a valid selector.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         Self::compile(&read_selector(text)?).map_err(ParseError::new)
     }
 
-    /// Compiles matchers. The error is the text for the user.
+    /// The error is a message for the user.
     pub fn compile(matchers: &[Matcher]) -> Result<Self, String> {
         let regex = |matcher: &Matcher| match matcher.op {
             MatchOp::Equal | MatchOp::NotEqual => Ok(None),
@@ -49,7 +49,7 @@ impl Selector {
         Ok(Selector { matchers: matchers.to_vec(), regexes })
     }
 
-    /// The same without the matchers on the label `name`.
+    /// A copy without the matchers on label `name`.
     pub fn without_label(&self, name: &str) -> Self {
         let pairs = self.matchers.iter().zip(&self.regexes).filter(|(matcher, _)| matcher.name != name);
         let (matchers, regexes) = pairs.map(|(matcher, regex)| (matcher.clone(), regex.clone())).unzip();
@@ -93,12 +93,12 @@ impl Selectors {
     /// Reads and compiles texts, as [`Selector::parse`] does.
     ///
     /// # Errors
-    /// When one is no selector.
+    /// If any text is not a valid selector.
     pub fn parse(texts: &[String]) -> Result<Self, ParseError> {
         texts.iter().map(|text| Selector::parse(text)).collect::<Result<_, _>>().map(Selectors)
     }
 
-    /// Whether [`Selectors::parse`] takes only a moment, since no regular expression has to be compiled for it.
+    /// Whether [`Selectors::parse`] is cheap because it has no regular expression to compile.
     pub fn are_at_hand(texts: &[String]) -> bool {
         let is_regex = |matcher: &&Matcher| matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex);
         let are_kept = |matchers: Vec<Matcher>| matchers.iter().filter(is_regex).all(|matcher| is_kept(&matcher.value, Flags::SELECTOR));

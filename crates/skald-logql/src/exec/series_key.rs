@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// Which labels of an entry name its series.
+/// Which labels of an entry identify its series.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum SeriesKey {
     /// These, sorted, where present.
@@ -36,7 +36,7 @@ impl SeriesKey {
         }
     }
 
-    /// Whether the values of a metadata column can show in the key of entries of this stream.
+    /// Whether a metadata column can affect the key for entries of this stream.
     pub(crate) fn depends_on(&self, column: &Column, stream: &Labels) -> bool {
         let name = column.name();
         if stream.get(name).is_some() { self.has(&format!("{name}{EXTRACTED}")) } else { self.has(name) }
@@ -54,7 +54,7 @@ impl SeriesKey {
                         pairs.push((name, value));
                     }
                 });
-                // Of a name that comes twice the first stays.
+                // For duplicate names, the first wins.
                 pairs.sort_by_key(|(name, _)| *name);
                 pairs.dedup_by_key(|(name, _)| *name);
                 pairs.retain(|(_, value)| !(*drop_empty && value.is_empty()));
@@ -69,7 +69,7 @@ impl SeriesKey {
         Pairs { names, key }
     }
 
-    /// The order of the labels that two keys stand for.
+    /// Compares two keys by the labels they encode.
     pub(crate) fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
         let (mut rest_a, mut rest_b) = (a, b);
         loop {
@@ -82,7 +82,7 @@ impl SeriesKey {
         }
     }
 
-    /// The labels that a key stands for.
+    /// Decodes a key into labels.
     pub(crate) fn labels(&self, key: &[u8]) -> LabelSet {
         LabelSet::from_pairs(self.pairs(key).map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
     }
@@ -90,7 +90,7 @@ impl SeriesKey {
 
 /// Iterator over the labels of a key.
 pub(crate) struct Pairs<'a> {
-    /// Names whose values stand in the key; none where it holds the names too.
+    /// The names for the key's values. `None` if the key contains the names too.
     names: Option<&'a [String]>,
     key: &'a [u8],
 }
@@ -115,14 +115,14 @@ impl<'a> Iterator for Pairs<'a> {
     }
 }
 
-/// Appends a value, or that there is none, so that different sequences give different bytes.
+/// Appends an optional value with a length prefix, so that the encoding is unambiguous.
 fn push_part(key: &mut Vec<u8>, value: Option<&[u8]>) {
     let len = value.map_or(u32::MAX, |value| value.len() as u32);
     key.extend_from_slice(&len.to_le_bytes());
     key.extend_from_slice(value.unwrap_or_default());
 }
 
-/// Takes off what [`push_part`] appended; none behind the last.
+/// Reads a part written by [`push_part`]. `None` at the end of the key.
 fn take_part<'a>(key: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let (len, rest) = key.split_first_chunk()?;
     let len = u32::from_le_bytes(*len);
@@ -135,7 +135,7 @@ fn take_part<'a>(key: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     Some(Some(value))
 }
 
-/// Names of a key as they are kept.
+/// Sorts and deduplicates names.
 pub(crate) fn sorted_names(names: &[String]) -> Vec<String> {
     let mut names = names.to_vec();
     names.sort();

@@ -1,10 +1,10 @@
-//! Numbers for the keys of series: each key is kept once, end to end with the others.
+//! Interns series keys in one contiguous buffer.
 
 use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 use std::hash::Hasher;
 
-/// Keys of series, numbered in the order in which they came.
+/// Series keys, numbered in insertion order.
 ///
 /// Cost: a hash and a comparison per look-up; a new key is copied once and never allocates by itself.
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ impl SeriesTable {
         self.ends.len()
     }
 
-    /// Number of `key`, or its hash, with which it can be inserted.
+    /// The number of `key`, or if it is absent, the hash to insert it with.
     #[inline]
     pub(crate) fn find(&self, key: &[u8]) -> Result<usize, KeyHash> {
         let hash = KeyHash::of(key);
@@ -33,7 +33,7 @@ impl SeriesTable {
         self.slots.find(hash.wide(), same).map(|slot| slot.number as usize).ok_or(hash)
     }
 
-    /// Adds a key that is not there yet; its number is the number of keys before.
+    /// Adds a key that is not yet present and gives it the next number.
     pub(crate) fn insert(&mut self, hash: KeyHash, key: &[u8]) {
         let slot = Slot { hash: hash.0, number: self.ends.len() as u32 };
         self.slots.insert_unique(hash.wide(), slot, |slot| KeyHash(slot.hash).wide());
@@ -41,14 +41,13 @@ impl SeriesTable {
         self.ends.push(self.keys.len());
     }
 
-    /// The key of a number.
     #[inline]
     pub(crate) fn key(&self, number: usize) -> &[u8] {
         let start = if number == 0 { 0 } else { self.ends[number - 1] };
         &self.keys[start..self.ends[number]]
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.slots.capacity() * (size_of::<Slot>() + 1) + self.keys.capacity() + self.ends.capacity() * size_of::<usize>()
     }
@@ -65,7 +64,7 @@ impl KeyHash {
         KeyHash((hasher.finish() >> 32) as u32)
     }
 
-    /// As many bits as the table looks at, at both ends.
+    /// Repeats the hash in both halves, because the table uses the high and the low bits.
     fn wide(self) -> u64 {
         u64::from(self.0) << 32 | u64::from(self.0)
     }

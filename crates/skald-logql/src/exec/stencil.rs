@@ -1,4 +1,4 @@
-//! Unwraps without parsing: reduced lines that differ only in the unwrapped number are of one series.
+//! Unwraps without parsing: reduced lines that differ only in the unwrapped number belong to the same series.
 //!
 //! After `{"path":"/a","took":12.5}` has gone through the stages, the text around `12.5` is a *stencil*. A line with the same text around another
 //! number comes out the same, provided that one parser extracts the label and nothing but `unwrap` looks at it.
@@ -8,17 +8,17 @@ use super::pipeline::Step;
 use super::{Pipeline, SeriesKey, Unwrapper};
 use skald_model::Labels;
 
-/// Stencils are tried one after the other.
+/// Stencils are searched linearly.
 const STENCILS_MAX: usize = 16;
 
 pub(super) struct Stencils<'a> {
     unwrap: &'a Unwrapper,
-    /// Text in front of the number, text behind it, and the series.
+    /// The text before the number, the text after it, and the series.
     known: Vec<(&'a [u8], &'a [u8], usize)>,
 }
 
 impl<'a> Stencils<'a> {
-    /// For entries of `stream` that have no metadata; `None` where the number may decide more than the value.
+    /// For entries of `stream` without metadata. `None` if the number could affect more than the sample value.
     pub(super) fn new(pipeline: &Pipeline, unwrap: &'a Unwrapper, key: &SeriesKey, stream: &Labels) -> Option<Self> {
         let (label, mut uses) = (unwrap.label(), 0);
         let mut note = |name: &str| uses += usize::from(name == label);
@@ -28,7 +28,7 @@ impl<'a> Stencils<'a> {
                 Step::Filter(condition) => condition.each_name(&mut note),
                 Step::Drop(items) | Step::Keep(items) => items.iter().for_each(|item| note(&item.name)),
                 Step::Json => {}
-                // The error of a strict parser tells its position, and two expressions may lead to one value.
+                // A strict parser's error includes a position, and two expressions may extract the same value.
                 Step::Logfmt(options) if !options.strict => {}
                 Step::LogfmtKeys { strict: false, keys } if keys.len() == 1 => {}
                 Step::JsonPaths(paths) if paths.len() == 1 => {}
@@ -52,7 +52,7 @@ impl<'a> Stencils<'a> {
     pub(super) fn learn<'r>(&mut self, line: &'a [u8], series: usize, get: impl Fn(&str) -> Option<&'r [u8]>) -> Option<()> {
         (self.known.len() < STENCILS_MAX && !line.contains(&b'\\')).then_some(())?;
         let number = get(self.unwrap.label()).filter(|number| is_number(number) && self.unwrap.convert(&text(number)).is_ok())?;
-        // Without escapes the value stands in the line as it is. Where it stands only once, that is its place.
+        // Without escapes, the value appears verbatim in the line. If it appears only once, that is its position.
         let at = memchr::memmem::find(line, number).filter(|at| memchr::memmem::rfind(line, number) == Some(*at))?;
         self.known.push((&line[..at], &line[at + number.len()..], series));
         Some(())

@@ -11,7 +11,7 @@ pub struct Steps {
 }
 
 impl Steps {
-    /// Most steps of a query.
+    /// Maximum number of steps per query.
     pub const COUNT_MAX: usize = 11_002;
 
     /// One evaluation at `at`.
@@ -19,7 +19,7 @@ impl Steps {
         Steps { start: at.0, step: 1, count: 1 }
     }
 
-    /// From `start` on while no step passes `end`. `None` when there are more than [`Steps::COUNT_MAX`], or `step` is zero.
+    /// Steps from `start` up to and including `end`. `None` if there are more than [`Steps::COUNT_MAX`] or `step` is zero.
     pub fn range(start: Timestamp, end: Timestamp, step: Duration) -> Option<Self> {
         let step = i64::try_from(step.as_nanos()).ok().filter(|step| *step > 0)?;
         let span = i128::from(end.0) - i128::from(start.0);
@@ -44,13 +44,13 @@ pub(crate) struct Windows {
     pub(crate) offset: i64,
 }
 
-/// The steps whose windows hold a time.
+/// The steps whose windows contain a timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) first: usize,
-    /// First step after.
+    /// Exclusive.
     pub(crate) end: usize,
-    /// Every time from the one asked about up to this one, inclusive, has the same steps.
+    /// The span stays the same up to and including this timestamp.
     pub(crate) until: i64,
 }
 
@@ -61,7 +61,7 @@ impl Span {
 }
 
 impl Windows {
-    /// Times that lie in some window, and those between windows.
+    /// The range that covers all windows, including any gaps between them.
     pub(crate) fn fetch(&self) -> TimeRange {
         if self.steps.count == 0 {
             return TimeRange::new(Timestamp(0), Timestamp(0));
@@ -86,10 +86,10 @@ impl Windows {
 }
 
 impl Windows {
-    /// The windows that hold some time from `min` to `max`, of the same grid drawn out without end: which they are does not depend on where
-    /// the grid begins. A single window is a grid of itself and has to hold both.
+    /// The windows that overlap `min..=max` on this grid, extended infinitely so that its start does not matter. A single window is not
+    /// extended and must contain both times.
     ///
-    /// `None` when it does not, or when they are too many.
+    /// `None` if it does not, or if there are too many windows.
     pub(crate) fn around(&self, min: i64, max: i64) -> Option<Windows> {
         if self.steps.count == 1 {
             return (!self.span(min).is_empty() && !self.span(max).is_empty()).then_some(*self);
@@ -103,7 +103,8 @@ impl Windows {
         Some(Windows { steps: Steps { start, step: self.steps.step, count }, range: self.range, offset: 0 })
     }
 
-    /// What decides which windows [`Windows::around`] finds: equal texts, equal windows. All single windows are one: they hold everything.
+    /// A key for the grid: equal keys give the same [`Windows::around`]. All single windows share a key, because each contains all of a
+    /// part.
     pub(crate) fn grid(&self) -> String {
         if self.steps.count == 1 {
             return "one window".to_owned();
@@ -112,10 +113,10 @@ impl Windows {
         format!("windows of {} every {step} at {}", self.range, self.first_end().rem_euclid(i128::from(step)))
     }
 
-    /// How the steps of `part`, windows of the same grid, are numbered here.
+    /// Maps the step numbers of `part`, which is on the same grid, to ours.
     pub(crate) fn shift_of(&self, part: &Windows) -> Shift {
         let by = if self.steps.count == 1 { 0 } else { (part.first_end() - self.first_end()) / i128::from(self.steps.step) };
-        // Further away than any number of steps is as good as far away.
+        // All shifts beyond the maximum step count are equivalent.
         let by = by.clamp(-(1 << 40), 1 << 40) as i64;
         Shift { by, from: part.steps.count as u32, to: self.steps.count as u32 }
     }
@@ -126,36 +127,36 @@ impl Windows {
     }
 }
 
-/// From the numbers of steps of one grid to those of another.
+/// Maps step numbers from a source grid to a target grid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shift {
     by: i64,
-    /// Number of steps of the one.
+    /// Number of source steps.
     from: u32,
-    /// Number of steps of the other.
+    /// Number of target steps.
     to: u32,
 }
 
 impl Shift {
-    /// The steps of the other that `first..end` are; `None` when they are none.
+    /// Maps `first..end` to target steps. `None` if the result is empty.
     pub(crate) fn span(&self, first: u32, end: u32) -> Option<(u32, u32)> {
         let (first, end) = (self.number(first), self.number(end));
         (first < end).then_some((first, end))
     }
 
-    /// Step of the other, or the one behind its last.
+    /// The target step, clamped to `0..=to`.
     fn number(&self, step: u32) -> u32 {
         (i64::from(step) + self.by).clamp(0, i64::from(self.to)) as u32
     }
 
-    /// The steps of the one that the other has.
+    /// The source steps that exist in the target.
     fn visible(&self) -> Range<u32> {
         let own = |number: i64| (number - self.by).clamp(0, i64::from(self.from)) as u32;
         own(0)..own(i64::from(self.to))
     }
 }
 
-/// Remembers the span of the last time asked about: neighbouring rows mostly share it.
+/// Caches the last span, which adjacent rows usually share.
 pub(crate) struct SpanCursor<'a> {
     windows: &'a Windows,
     from: i64,
@@ -184,7 +185,7 @@ pub(crate) enum Differences {
     One(i64),
     /// Changes at steps, for series with few entries.
     Sparse(Vec<(u32, i64)>),
-    /// The change at each step, and one more place behind the last.
+    /// The change at each step, plus one slot past the end.
     Dense(Vec<i64>),
 }
 
@@ -193,7 +194,7 @@ impl Differences {
         if steps == 1 { Differences::One(0) } else { Differences::Sparse(Vec::new()) }
     }
 
-    /// Adds `amount` to each step of `span`, and says how many bytes more it holds.
+    /// Adds `amount` to each step of `span`. Returns the memory growth in bytes.
     #[inline]
     pub(crate) fn add(&mut self, span: Span, amount: i64, steps: usize) -> isize {
         match self {
@@ -240,7 +241,7 @@ impl Differences {
         *self = Differences::Dense(dense);
     }
 
-    /// Adds what another counted over the same steps.
+    /// Merges `other`, which must have the same steps.
     pub(crate) fn merge(&mut self, other: Differences, steps: usize) {
         match (&mut *self, other) {
             (Differences::One(sum), other) => *sum += other.into_sums(1).first().copied().unwrap_or(0),
@@ -263,7 +264,7 @@ impl Differences {
         if let Differences::Dense(changes) = self { changes } else { Vec::new() }
     }
 
-    /// Adds what another counted over other steps of the same grid, as far as its steps are here.
+    /// Merges counts from another range of the same grid, for the steps that overlap.
     pub(crate) fn merge_shifted(&mut self, other: &Differences, shift: Shift) {
         match self {
             Differences::One(sum) => other.each_change(|step, amount| *sum += if shift.number(step) == 0 { amount } else { 0 }),
@@ -275,7 +276,7 @@ impl Differences {
         }
     }
 
-    /// Whether any sum is above zero at the steps that `shift` leads to. Only for sums that are never below, after [`Differences::compact`].
+    /// Whether any sum is positive at a step that `shift` keeps. Requires non-negative sums and a prior [`Differences::compact`].
     pub(crate) fn is_visible(&self, shift: Shift) -> bool {
         let visible = shift.visible();
         if visible.is_empty() {
@@ -283,7 +284,7 @@ impl Differences {
         }
         let (mut sum, mut found) = (0, false);
         self.each_change(|step, amount| {
-            // The sum before this change held up to the step before.
+            // The running sum applied up to the previous step.
             found |= sum > 0 && visible.start < step;
             if step < visible.end {
                 sum += amount;
@@ -305,7 +306,7 @@ impl Differences {
         }
     }
 
-    /// Takes as little memory as it can: each change once, in the order of steps.
+    /// Switches to the smallest representation, with at most one change per step, in order.
     pub(crate) fn compact(&mut self, steps: usize) {
         if let Differences::One(_) = self {
             return;
@@ -339,7 +340,7 @@ impl Differences {
         std::mem::replace(self, Differences::One(0))
     }
 
-    /// The sum, where there is one step.
+    /// The sum, if there is only one step.
     pub(crate) fn only_sum(&self) -> Option<i64> {
         if let Differences::One(sum) = self { Some(*sum) } else { None }
     }

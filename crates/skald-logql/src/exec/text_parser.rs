@@ -1,4 +1,4 @@
-//! The parsers that cut labels out of plain text: `regexp` and `pattern`.
+//! The parsers that extract labels from plain text: `regexp` and `pattern`.
 
 use super::extract::{Extractor, Flow};
 use super::json::push_sanitised;
@@ -10,7 +10,7 @@ use regex::bytes::Regex;
 #[derive(Debug)]
 pub(crate) struct RegexpParser {
     regex: Regex,
-    /// Group and label of each.
+    /// The number and label of each named group.
     groups: Vec<(usize, Vec<u8>)>,
 }
 
@@ -26,7 +26,7 @@ impl RegexpParser {
         Ok(RegexpParser { regex, groups })
     }
 
-    /// Makes a label of each named group of the first match; of one that took no part an empty one.
+    /// Sets a label for each named group of the first match. Unmatched groups give empty labels.
     pub(crate) fn extract(&self, line: &[u8], out: &mut Extractor<'_>) {
         let Some(captures) = self.regex.captures(line) else { return };
         for (group, label) in &self.groups {
@@ -40,9 +40,9 @@ impl RegexpParser {
 
 #[derive(Debug)]
 pub(crate) struct PatternParser {
-    /// What the line has to begin with.
+    /// The required line prefix.
     start: Vec<u8>,
-    /// Label, empty for none, and the text at which its value ends, none for the end of the line.
+    /// Each capture's label (empty if unnamed) and the literal that ends it (`None` for the end of the line).
     captures: Vec<(String, Option<Finder<'static>>)>,
 }
 
@@ -59,7 +59,7 @@ impl PatternParser {
         parser
     }
 
-    /// Makes labels of what stands between the texts. Where a text is missing, the value before it takes the rest, and is the last.
+    /// Extracts the text between literals as labels. If a literal is missing, the capture before it takes the rest of the line.
     pub(crate) fn extract(&self, line: &[u8], out: &mut Extractor<'_>) {
         let Some(mut rest) = line.strip_prefix(self.start.as_slice()).filter(|_| !line.is_empty()) else { return };
         for (label, end) in &self.captures {

@@ -1,6 +1,6 @@
-//! Which entries an interval leaves: the first, and then each that is at least the interval away from the last that was taken.
+//! Implements `interval`: keeps the first entry, then each entry that is at least the interval away from the last one kept.
 //!
-//! Times alone decide this, so they are found first, without the lines. [`super::LogCollector`] then takes the entries of these times.
+//! This depends only on timestamps, so they are chosen first, without the lines. [`super::LogCollector`] then collects their entries.
 
 use super::Direction;
 use super::batch::{Batch, Selection, Stats};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// How a log query is thinned.
 #[derive(Debug)]
 pub struct Thinning {
-    /// The stages of the query. It needs no more of entries than they look at.
+    /// The query's stages, set up to read only what they need.
     pub(crate) pipeline: Pipeline,
     pub(crate) range: TimeRange,
     pub(crate) direction: Direction,
@@ -22,22 +22,21 @@ pub struct Thinning {
 }
 
 impl Thinning {
-    /// Stages that entries pass.
     pub fn pipeline(&self) -> &Pipeline {
         &self.pipeline
     }
 
-    /// Something to add batches to; several may be filled apart.
+    /// Creates a collector. Several can be filled independently.
     pub fn collector(self: &Arc<Self>) -> TimeCollector {
         TimeCollector { thinning: self.clone(), places: Vec::new(), scratch: Scratch::default() }
     }
 
-    /// Takes the times from collectors.
+    /// Creates a thinner, which chooses among the collectors' timestamps.
     pub fn thinner(self: &Arc<Self>) -> Thinner {
         Thinner { thinning: self.clone(), taken: Vec::new(), waiting: Vec::new() }
     }
 
-    /// Ascends in the order of the query, by as much as the time differs.
+    /// Maps a timestamp to a key that ascends in query order and preserves distances.
     fn place(&self, at: Timestamp) -> i64 {
         if self.direction == Direction::Forward { at.0 } else { !at.0 }
     }
@@ -65,18 +64,18 @@ impl TimeCollector {
         })
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.places.capacity() * size_of::<i64>()
     }
 }
 
-/// Chooses times in the order of the query.
+/// Chooses timestamps in query order.
 #[derive(Debug)]
 pub struct Thinner {
     thinning: Arc<Thinning>,
     taken: Vec<i64>,
-    /// Earlier ones in the order of the query may still come.
+    /// Undecided timestamps; ones that precede them in query order may still arrive.
     waiting: Vec<i64>,
 }
 
@@ -86,7 +85,7 @@ impl Thinner {
         self.waiting.extend(found.places);
     }
 
-    /// Chooses among the times before `next`, where all that is still to come begins; without it among all.
+    /// Decides the timestamps before `next`, the start of the unread data. With `None`, decides all of them.
     pub fn choose(&mut self, next: Option<Timestamp>) {
         let interval = self.thinning.interval;
         self.waiting.sort_unstable();
@@ -106,12 +105,12 @@ impl Thinner {
         }
     }
 
-    /// Whether there are as many as the query wants.
+    /// Whether the query's limit is reached.
     pub fn is_full(&self) -> bool {
         self.taken.len() >= self.thinning.limit
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         (self.taken.capacity() + self.waiting.capacity()) * size_of::<i64>()
     }

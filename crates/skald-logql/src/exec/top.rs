@@ -1,11 +1,11 @@
 //! The largest or smallest values of a group.
 
-/// Keeps `k` values. Which of equal values stay is arbitrary, but users compare answers: it is what this binary heap, given the
-/// series in label order, leaves, so its sifting is written out instead of being left to a library.
+/// Keeps `k` values. Ties are broken arbitrarily, but users compare results. The outcome is defined by this binary heap, fed in label
+/// order, so its sifting is written out here instead of using a library.
 pub(super) struct Top {
     smallest: bool,
     k: usize,
-    /// The next to go first. Value and place of each.
+    /// Value and index pairs. The root is the next to be evicted.
     heap: Vec<(f64, usize)>,
 }
 
@@ -14,7 +14,7 @@ impl Top {
         Top { smallest, k, heap: Vec::new() }
     }
 
-    /// Whether `a` goes before `b`; what is no number goes first.
+    /// Whether `a` is evicted before `b`. NaN is evicted first.
     fn goes_before(&self, a: f64, b: f64) -> bool {
         a.is_nan() || if self.smallest { a > b } else { a < b }
     }
@@ -57,20 +57,19 @@ impl Top {
         }
     }
 
-    /// The places of what stayed.
+    /// The indices of the kept values.
     pub(super) fn places(self) -> impl Iterator<Item = usize> {
         self.heap.into_iter().map(|(_, place)| place)
     }
 }
 
-/// Most `k` for which [`contenders`] looks at values before they are sorted.
+/// The largest `k` for which [`contenders`] prefilters values before sorting.
 const CONTENDERS_K_MAX: usize = 1000;
 
-/// The places that decide which `k` of `values` stay in a [`Top`] that is given all in `order`: giving it these alone, in the same
-/// order, comes to the same. `None` means all.
+/// The indices of the `values` that can affect a [`Top`] fed in `order`. Feeding it only these, in the same order, gives the same result.
+/// `None` means all.
 ///
-/// Once the heap is full, what does not come before its next to go changes nothing; and what is next to go never gets weaker than it
-/// was when the heap became full.
+/// Once the heap is full, a value that does not beat the root changes nothing, and the root never gets weaker.
 pub(super) fn contenders(
     smallest: bool,
     k: usize,

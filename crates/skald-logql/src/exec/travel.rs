@@ -1,4 +1,4 @@
-//! States as bytes, for a process that has planned the same leaf. They are never stored.
+//! Serialises states for another process that has planned the same leaf. The encoding is never stored.
 
 use super::leaf::{LeafState, LeafValue, RangeLeaf};
 use super::samples::{Samples, SentSegment};
@@ -15,7 +15,7 @@ struct SentState {
 struct SentSeries {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
-    /// Steps and the changes at them, in turn.
+    /// Alternating step numbers and changes.
     #[prost(sint64, repeated, tag = "2")]
     rows: Vec<i64>,
     #[prost(sint64, repeated, tag = "3")]
@@ -25,14 +25,14 @@ struct SentSeries {
 }
 
 impl RangeLeaf {
-    /// Equal in two processes that count rows alike and can read each other's states: the same plan by the same release.
+    /// Two processes can exchange states if their signatures match, which means the same plan and the same release.
     pub fn signature(&self) -> String {
         format!("{} {:?} {:?}", env!("CARGO_PKG_VERSION"), self.windows, self.fragment)
     }
 }
 
 impl LeafState {
-    /// `None` where an entry carried an error.
+    /// `None` if an entry had an error.
     pub fn encode(self) -> Option<Vec<u8>> {
         let changes = |counts: Option<&Differences>| {
             let mut changes = Vec::new();
@@ -49,7 +49,7 @@ impl LeafState {
         self.failed.is_none().then(|| SentState { series: series.collect() }.encode_to_vec())
     }
 
-    /// Adds an encoded state of the same leaf and part. `None` where the bytes are no such state.
+    /// Adds an encoded state of the same leaf and part. `None` if the bytes are invalid.
     pub fn with_encoded(mut self, bytes: &[u8]) -> Option<Self> {
         let steps = self.windows.steps.count();
         for sent in SentState::decode(bytes).ok()?.series {

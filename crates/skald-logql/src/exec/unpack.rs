@@ -6,8 +6,8 @@ use super::json::{JsonBuffers, push_sanitised, string_members};
 /// Member that holds the line.
 const ENTRY: &[u8] = b"_entry";
 
-/// Gives the texts of a packed `line` to `out` and writes its entry to `entry`; says whether there was one. An error is the text of
-/// its details; then, and without an entry, nothing is given.
+/// Passes the string members of a packed `line` to `out` and writes its `_entry` to `entry`. Returns whether there was one, or the error
+/// details. No labels are set on error or without an `_entry`.
 pub(crate) fn extract(line: &[u8], buffers: &mut JsonBuffers, entry: &mut Vec<u8>, out: &mut Extractor<'_>) -> Result<bool, &'static str> {
     match line.first() {
         None => return Ok(false),

@@ -4,7 +4,7 @@ use super::row::RowLabels;
 use crate::ast::{Conversion, Unwrap};
 use crate::units;
 
-/// What an unwrapped label reports when its value does not convert.
+/// The error set when an unwrapped value cannot be converted.
 const EXTRACTION_ERROR: &str = "SampleExtractionErr";
 
 /// Takes the value of an entry from a label, after all stages.
@@ -27,7 +27,7 @@ impl Unwrapper {
         self.filters.iter().for_each(|filter| filter.each_name(visit));
     }
 
-    /// The value of an entry; none when it has no such label, or a filter takes it out. One that does not convert is 0 and marks the entry.
+    /// An entry's value, or `None` if the label is missing or a filter drops it. A failed conversion gives 0 and sets the entry's error.
     pub(crate) fn value(&self, row: &mut RowLabels) -> Option<f64> {
         let found = row.get(&self.label).filter(|value| !value.is_empty())?;
         let value = match self.convert(&text(found)) {

@@ -25,7 +25,7 @@ pub enum MetricResult {
 }
 
 impl MetricResult {
-    /// Labels and value of each sample at an instant; of a range there are none.
+    /// The labels and value of each sample of an instant result. Empty for a matrix.
     pub fn into_samples(self) -> Vec<(Vec<(String, String)>, f64)> {
         let owned = |labels: &LabelSet| labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         match self {
@@ -52,7 +52,7 @@ pub struct Series {
     pub points: Vec<(Timestamp, f64)>,
 }
 
-/// Series, and at each step which of them have a value, in an order that counts.
+/// A list of series and their values at each step. The order within a step is significant.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StepVectors {
     pub(crate) series: Vec<LabelSet>,
@@ -88,7 +88,7 @@ impl StepVectors {
         Ok(vectors)
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
         let labels: usize = self.series.iter().map(|labels| labels.heap_bytes() + std::mem::size_of::<LabelSet>()).sum();
         labels + self.steps.iter().map(|points| points.capacity() * POINT_BYTES + std::mem::size_of::<Vec<(u32, f64)>>()).sum::<usize>()
@@ -156,7 +156,7 @@ pub(crate) fn aggregate(
             Ok(StepVectors { steps: each_step(inner.steps, &sort)?, series: inner.series })
         }
         _ => {
-            // In label order: which of equal values `topk` keeps must not depend on how its series were made.
+            // Sort by labels so that `topk` breaks ties the same way however the series were produced.
             let mut order: Vec<u32> = (0..groups.sets.len() as u32).collect();
             order.sort_by(|a, b| groups.sets[*a as usize].cmp(&groups.sets[*b as usize]));
             let mut place = vec![0; order.len()];
@@ -178,7 +178,7 @@ fn group_labels(labels: &LabelSet, grouping: Option<&Grouping>, names: &[String]
     }
 }
 
-/// Smaller first, or larger first; what is no number comes last.
+/// Ascending or descending order, with NaN last.
 fn rank(descending: bool, a: f64, b: f64) -> std::cmp::Ordering {
     let numbers = || if descending { b.partial_cmp(&a) } else { a.partial_cmp(&b) };
     a.is_nan().cmp(&b.is_nan()).then_with(|| numbers().unwrap_or(std::cmp::Ordering::Equal))
@@ -231,7 +231,7 @@ fn fold(op: VectorOp, group_of: &[u32], groups: usize, points: Vec<(u32, f64)>) 
     found.iter().enumerate().filter(|(_, group)| group.count > 0).map(|(at, group)| (at as u32, value(group))).collect()
 }
 
-/// The answer of an expression that is a number.
+/// The result of a scalar expression.
 pub(crate) fn scalar_result(value: f64, steps: &Steps, instant: bool) -> MetricResult {
     if instant {
         return MetricResult::Scalar { at: steps.time(0), value };
@@ -241,7 +241,7 @@ pub(crate) fn scalar_result(value: f64, steps: &Steps, instant: bool) -> MetricR
     MetricResult::Matrix(series.into_iter().collect())
 }
 
-/// The answer of an expression that has series. `keep_order` leaves an instant vector as it was evaluated.
+/// The result of a vector expression. `keep_order` leaves an instant vector in evaluation order.
 ///
 /// # Errors
 /// [`EvalError::TooManySeries`] when more than `max` series have a value, [`EvalError::Interrupted`].

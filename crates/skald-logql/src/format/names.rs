@@ -83,7 +83,7 @@ impl BinaryOp {
         }
     }
 
-    /// How tight it binds; a greater number binds tighter. `^` groups to the right, all others to the left.
+    /// Precedence; higher binds tighter. `^` is right-associative, all others left-associative.
     pub fn binding(self) -> u8 {
         match self {
             Self::Or => 0,

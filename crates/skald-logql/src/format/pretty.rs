@@ -8,12 +8,12 @@ use crate::units::{format_duration, format_fixed, format_go_duration};
 use std::fmt::Display;
 use std::time::Duration;
 
-/// Bytes that still stand on one line.
+/// Maximum length of an expression printed on one line.
 const LINE_BYTES_MAX: usize = 100;
 
-/// Prints a query for people: canonically where that is short, else over several lines with two blanks a level.
+/// Pretty-prints a query: in canonical form if that is short, otherwise over several lines with two spaces per level.
 ///
-/// What it prints means the same query, within what the canonical text keeps.
+/// The output is an equivalent query, apart from what the canonical form loses.
 pub fn pretty(expr: &Expr) -> String {
     let mut layout = Layout { out: String::new() };
     match expr {
@@ -65,7 +65,7 @@ impl Layout {
             let lines = if together.len() <= LINE_BYTES_MAX { vec![together] } else { texts };
             for line in lines {
                 self.out.push('\n');
-                // This stage alone stands at the margin, as in Loki's layout.
+                // Only this stage is not indented, as in Loki's layout.
                 let level = if matches!(group[0], Stage::Decolorize) { 0 } else { level + 1 };
                 self.text(level, &line);
             }
@@ -157,7 +157,7 @@ impl Layout {
         self.side(&binary.right, level + 1, |right| right < binding || (right == binding && !is_pow));
     }
 
-    /// A side of an operator, in parentheses where it would else be read with the operator.
+    /// Prints an operand, in parentheses if precedence requires them.
     fn side(&mut self, expr: &MetricExpr, level: usize, binds_less: impl Fn(u8) -> bool) {
         let broken = |binary: &BinaryExpr| binds_less(binary.op.binding()) && expr.to_string().len() > LINE_BYTES_MAX;
         if !matches!(expr, MetricExpr::Binary(binary) if broken(binary)) {
@@ -185,7 +185,7 @@ fn spaced(grouping: &Grouping) -> String {
     format!(" {} ({})", if grouping.without { "without" } else { "by" }, grouping.labels.join(", "))
 }
 
-/// As a range is printed, unless that would lose something: only Go durations have signs and parts of a millisecond.
+/// Printed like a range if possible. Negative and sub-millisecond offsets need Go's duration format.
 fn offset(nanos: i64) -> String {
     match u64::try_from(nanos) {
         Ok(nanos) if nanos % 1_000_000 == 0 => format_duration(Duration::from_nanos(nanos)),

@@ -1,4 +1,4 @@
-/// A part of a layout that stands for a part of a time.
+/// A placeholder in a layout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Element {
     Year,
@@ -18,7 +18,7 @@ pub(super) enum Element {
     Offset { colon: bool, z: bool, precision: Precision },
 }
 
-/// What an offset is written to.
+/// The smallest unit in an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Precision {
     Hours,
@@ -30,7 +30,7 @@ const fn offset(colon: bool, z: bool, precision: Precision) -> Element {
     Element::Offset { colon, z, precision }
 }
 
-/// What is written out, the longer before what it begins with.
+/// The spelling of each element. Longer ones come before their prefixes.
 const WORDS: [(&str, Element); 33] = [
     ("January", Element::MonthName { short: false }),
     ("Jan", Element::MonthName { short: true }),
@@ -67,7 +67,7 @@ const WORDS: [(&str, Element); 33] = [
     ("Z07", offset(false, true, Precision::Hours)),
 ];
 
-/// Calls `visit` with each text, which may be empty, and the element behind it; behind the last text may be none.
+/// Calls `visit` with each literal, possibly empty, and the element after it. The last literal may have no element.
 pub(super) fn chunks<'a>(layout: &'a str, mut visit: impl FnMut(&'a str, Option<Element>)) {
     let (mut rest, mut text_len) = (layout, 0);
     while text_len < rest.len() {
@@ -89,12 +89,12 @@ fn element(text: &str) -> Option<(Element, usize)> {
     if let Some(found) = fraction(text) {
         return Some(found);
     }
-    // The underscore is plain, and then comes a year.
+    // A literal underscore followed by a year.
     if text.starts_with("_2006") {
         return None;
     }
     let (word, element) = WORDS.iter().find(|(word, _)| text.starts_with(word))?;
-    // A short name that goes on in small letters is another word.
+    // A short name followed by a lowercase letter is part of another word.
     let goes_on = matches!(*word, "Jan" | "Mon") && text[word.len()..].starts_with(|c: char| c.is_ascii_lowercase());
     (!goes_on).then_some((*element, word.len()))
 }

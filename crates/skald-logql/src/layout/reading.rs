@@ -4,7 +4,7 @@ use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Span, Timestamp, ToSpan, Zoned};
 
-/// What was read of a text; what its layout has not is absent.
+/// A parsed time. Fields that the layout lacks are absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reading<'t> {
     year: Option<i16>,
@@ -24,19 +24,19 @@ enum ReadZone<'t> {
 }
 
 impl Reading<'_> {
-    /// The year, if the text said it.
+    /// The year, if the input had one.
     pub fn year(&self) -> Option<i16> {
         self.year
     }
 
-    /// The month from 1, if the text said it.
+    /// The 1-based month, if the input had one.
     pub fn month(&self) -> Option<i8> {
         self.month
     }
 
-    /// The instant, in `year` if the text said none, and in `zone` if the text said no offset. An abbreviation that `zone` does not use means UTC.
+    /// The instant, using `year` and `zone` if the input had no year or offset. An abbreviation that `zone` does not use means UTC.
     ///
-    /// `None` when the year has no such day, or when no calendar has it.
+    /// `None` if the day does not exist in that year or the date is out of range.
     pub fn timestamp(&self, year: i16, zone: &TimeZone) -> Option<Timestamp> {
         let datetime = self.datetime(year)?;
         match self.offset(datetime, zone)? {
@@ -70,7 +70,7 @@ impl Reading<'_> {
         Some(date.to_datetime(self.time))
     }
 
-    /// The offset that the text says; within, none for that of the zone.
+    /// The input's offset. `Some(None)` means that the zone's offset applies.
     fn offset(&self, datetime: DateTime, zone: &TimeZone) -> Option<Option<Offset>> {
         match self.zone {
             None => Some(None),
@@ -80,7 +80,7 @@ impl Reading<'_> {
     }
 }
 
-/// The offset that an abbreviation stands for in a zone: the one of that time, else the one of the other half of the year; `GMT-3` says its own.
+/// Resolves an abbreviation in `zone`, trying the given time and then half a year later. Names like `GMT-3` carry their own offset.
 fn named_offset(name: &str, datetime: DateTime, zone: &TimeZone) -> Option<Offset> {
     let at = zone.to_timestamp(datetime).ok()?;
     for instant in [Some(at), at.checked_add((182 * 24).hours()).ok()].into_iter().flatten() {
@@ -93,7 +93,7 @@ fn named_offset(name: &str, datetime: DateTime, zone: &TimeZone) -> Option<Offse
     Offset::from_seconds(hours * 3600).ok()
 }
 
-/// Takes a text apart.
+/// Parser state.
 pub(super) struct Reader<'t> {
     rest: &'t str,
     year: Option<i16>,
@@ -115,7 +115,7 @@ impl<'t> Reader<'t> {
         Reader { rest: text, year, month, day, day_of_year, hour, minute, second, nanos, afternoon: None, zone: None }
     }
 
-    /// Nothing may be left.
+    /// Finishes parsing. Fails if input remains.
     pub(super) fn end(self) -> Option<Reading<'t>> {
         if !self.rest.is_empty() {
             return None;
@@ -129,7 +129,7 @@ impl<'t> Reader<'t> {
         Some(Reading { year: self.year, month: self.month, day: self.day, day_of_year: self.day_of_year, time, zone: self.zone })
     }
 
-    /// Passes a text of the layout. Blanks stand for one or more of them, and at the end of what is read for none.
+    /// Consumes a literal of the layout. Spaces match one or more spaces, or the end of the input.
     pub(super) fn text(&mut self, mut text: &str) -> Option<()> {
         while let Some(c) = text.chars().next() {
             if c == ' ' {
@@ -201,7 +201,7 @@ impl<'t> Reader<'t> {
         Some(())
     }
 
-    /// The next bytes, if there are as many and they end at a character.
+    /// Consumes `len` bytes, if that many remain and they end on a character boundary.
     fn take(&mut self, len: usize) -> Option<&'t str> {
         let (taken, rest) = self.rest.split_at_checked(len)?;
         self.rest = rest;
@@ -213,12 +213,12 @@ impl<'t> Reader<'t> {
         if len < least { None } else { self.take(len)?.parse().ok() }
     }
 
-    /// Two digits, or where they are not padded also one.
+    /// Two digits, or one or two if not `padded`.
     fn padded(&mut self, padded: bool) -> Option<i8> {
         self.number(if padded { 2 } else { 1 }, 2)
     }
 
-    /// The place of the name that comes next, in any case.
+    /// Consumes one of `names`, ignoring case, and returns its index.
     fn name(&mut self, names: &[&str], short: bool) -> Option<i8> {
         let len = |name: &str| if short { 3 } else { name.len() };
         let begins = |name: &&str| self.rest.get(..len(name)).is_some_and(|start| start.eq_ignore_ascii_case(&name[..len(name)]));
@@ -227,7 +227,7 @@ impl<'t> Reader<'t> {
         i8::try_from(at).ok()
     }
 
-    /// A point or comma and as many digits, of which nine count.
+    /// Consumes a point or comma and `digits` digits. Only the first nine are used.
     fn fraction(&mut self, digits: usize) -> Option<()> {
         let text = self.take(1 + digits)?;
         let digits = text.strip_prefix(['.', ','])?;
@@ -266,12 +266,12 @@ impl<'t> Reader<'t> {
     }
 }
 
-/// Digits behind the point or comma that a text begins with; 0 where it begins with none.
+/// The number of digits after a leading point or comma; 0 if there is none.
 fn fraction_len(text: &str) -> usize {
     text.strip_prefix(['.', ',']).map_or(0, |digits| digits.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// Length of the abbreviation of a zone that a text begins with: three capital letters, four or five that end in T, and a few others.
+/// Length of a leading zone abbreviation: three capitals, four or five ending in T, or one of a few special cases.
 fn zone_name_len(text: &str) -> Option<usize> {
     if text.starts_with("UTC") {
         return Some(3);

@@ -2,7 +2,7 @@ use super::*;
 use jiff::{Timestamp, Zoned};
 use proptest::prelude::*;
 
-/// The time in UTC, `none` when it does not read.
+/// The time in UTC, or `none` if parsing fails.
 fn read(layout: &str, text: &str, place: &str) -> String {
     let zone = zone(place).expect("is a zone");
     let found = Layout::new(layout).read(text).and_then(|reading| reading.timestamp(2026, &zone));
@@ -110,7 +110,7 @@ fn zones_come_from_the_text_then_from_the_place() {
     assert_eq!(zone("Nowhere/City"), None);
 }
 
-/// Layouts that say all of a time to the nanosecond.
+/// Layouts that represent a time fully, to the nanosecond.
 const WHOLE: [&str; 8] = [
     "2006-01-02T15:04:05.999999999Z07:00",
     "Mon Jan _2 15:04:05.000000000 2006 -0700",

@@ -1,4 +1,4 @@
-//! What the grammar cannot say.
+//! Checks that the grammar cannot express.
 
 use super::ParseError;
 use crate::ast::{Expr, LogExpr, MatchOp, Matcher, MetricExpr, RangeAggregation, RangeOp};
@@ -11,7 +11,7 @@ pub(super) fn matcher_regex(pattern: &str) -> Result<(), ParseError> {
     regex::parse(pattern, Flags::SELECTOR).map(drop).map_err(|err| ParseError::new(err.to_string()))
 }
 
-/// Refuses a `regexp` stage that could set no label, or one twice.
+/// Rejects a `regexp` stage with no named capture or a duplicate name.
 pub(super) fn regexp_stage(pattern: &str) -> Result<(), ParseError> {
     let invalid = |cause: String| ParseError::new(format!("invalid regexp parser: {cause}"));
     regex::parse(pattern, Flags::SEARCH).map_err(|err| invalid(err.to_string()))?;
@@ -26,14 +26,14 @@ pub(super) fn regexp_stage(pattern: &str) -> Result<(), ParseError> {
     }
 }
 
-/// Refuses a pattern of `label_replace`, which is judged with its anchors.
+/// Validates a `label_replace` pattern in its anchored form.
 pub(super) fn label_replace(pattern: &str) -> Result<(), ParseError> {
     let anchored = format!("^(?:{pattern})$");
     let checked = regex::parse(&anchored, Flags::SEARCH);
     checked.map(drop).map_err(|err| ParseError::new(format!("invalid regex in label_replace: {err}")))
 }
 
-/// Refuses what the function does not take.
+/// Rejects arguments that the function does not support.
 pub(super) fn range_aggregation(aggregation: &RangeAggregation) -> Result<(), ParseError> {
     let op = aggregation.op;
     match (op, aggregation.parameter) {
@@ -97,7 +97,7 @@ fn takes_unwrap(op: RangeOp) -> Unwrapped {
     }
 }
 
-/// Refuses a query in which some selector could mean every stream.
+/// Rejects a query with a selector that could match every stream.
 pub(super) fn selectors(expr: &Expr) -> Result<(), ParseError> {
     match expr {
         Expr::Log(log) => selector(log),

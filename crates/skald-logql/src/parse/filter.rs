@@ -13,7 +13,7 @@ struct Filter {
     depth: usize,
 }
 
-/// What stands between two conditions.
+/// The operator between two conditions.
 #[derive(Clone, Copy, PartialEq)]
 enum Joint {
     /// A comma, or nothing: takes all that follows as its right side.
@@ -22,10 +22,10 @@ enum Joint {
     And,
 }
 
-/// What waits for its end.
+/// An item on the operator stack.
 enum Waiting {
     Parenthesis,
-    /// A left side for its right side.
+    /// A left operand waiting for its right operand.
     Left(Filter, Joint),
 }
 
@@ -65,7 +65,7 @@ impl Parser<'_> {
         if waiting.is_empty() { Ok(whole.filter) } else { self.unexpected(&[]) }
     }
 
-    /// What follows the name in a condition.
+    /// Parses the rest of a condition after the label name.
     fn predicate(&mut self, name: String) -> Result<LabelFilter, ParseError> {
         let Some(word) = self.word()? else {
             return self.unexpected(&[]);
@@ -122,7 +122,7 @@ pub(super) fn number_value(token: &Token) -> Result<f64, ParseError> {
     parse_float(&token.text).map_err(|err| ParseError::new(format!("unable to parse literal as a float: {err}")))
 }
 
-/// Makes `right` the right side of those that wait for one, back to the first that is not among `joints`.
+/// Pops pending left operands and combines them with `right` while their operator is in `joints`.
 fn join(waiting: &mut Vec<Waiting>, mut right: Filter, joints: &[Joint]) -> Result<Filter, ParseError> {
     while let Some(Waiting::Left(left, joint)) = waiting.pop_if(|last| matches!(last, Waiting::Left(_, joint) if joints.contains(joint))) {
         let depth = left.depth.max(right.depth) + 1;

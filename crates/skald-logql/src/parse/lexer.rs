@@ -83,7 +83,7 @@ impl<'a> Lexer<'a> {
         Ok(TokenKind::String(value))
     }
 
-    /// Single quotes around one character are a token that no rule takes; anything else is an error.
+    /// A single-quoted character is a token that no rule accepts. Anything else in single quotes is an error.
     fn char_literal(&mut self) -> Result<TokenKind, ParseError> {
         let (chars, len) = text::scan_quoted(self.rest, '\'').map_err(|message| ParseError::at(self.at, message))?;
         if chars != 1 {
@@ -113,7 +113,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Whether `(`, or a grouping and then `(`, comes next: only then is a function's name no label name.
+    /// Whether `(` follows, possibly after `by` or `without`. Otherwise a function name is treated as a label name.
     fn call_follows(&self) -> bool {
         let blanks = [' ', '\t', '\n', '\r'];
         let rest = self.rest.trim_start_matches(blanks);
@@ -179,7 +179,7 @@ fn starts_with_digit(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// Bytes of `text` that are digits or in `alphabet`.
+/// Length of the prefix of `text` made of digits and `alphabet`.
 fn run_len(text: &str, alphabet: &str) -> usize {
     text.find(|c: char| !(c.is_numeric() || alphabet.contains(c))).unwrap_or(text.len())
 }

@@ -44,7 +44,7 @@ impl Parser<'_> {
         }
     }
 
-    /// What follows a name in a matcher.
+    /// Parses the rest of a matcher after the label name.
     fn matcher(&mut self, name: String) -> Result<Matcher, ParseError> {
         let Some(op) = self.word()?.and_then(match_op) else {
             return self.unexpected(&MATCH_OPS);
@@ -65,7 +65,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Adds the next stage to `stages`, if one comes. `| unwrap` is taken as such only inside a range.
+    /// Appends the next stage, if any, to `stages`. `| unwrap` is recognised only inside a range.
     pub fn stage(&mut self, stages: &mut Vec<Stage>, in_range: bool) -> Result<Next, ParseError> {
         if let Some(op) = self.word()?.and_then(line_op) {
             self.take()?;
@@ -107,7 +107,7 @@ impl Parser<'_> {
         Ok(LineOperand::Text(text))
     }
 
-    /// What follows `ip`.
+    /// Parses the argument of `ip`.
     pub fn ip_argument(&mut self) -> Result<String, ParseError> {
         self.demand("(", &["("])?;
         let address = self.demand_string(&["STRING"])?;
@@ -115,7 +115,7 @@ impl Parser<'_> {
         Ok(address)
     }
 
-    /// What follows a `|`.
+    /// Parses the stage after a `|`.
     fn piped_stage(&mut self) -> Result<Stage, ParseError> {
         let word = match self.peek()? {
             TokenKind::Identifier | TokenKind::Word("(") => return Ok(Stage::LabelFilter(self.label_filter()?)),
@@ -152,7 +152,7 @@ impl Parser<'_> {
         })
     }
 
-    /// One or more items with commas between.
+    /// One or more comma-separated items.
     fn list<T>(&mut self, item: impl Fn(&mut Self) -> Result<T, ParseError>) -> Result<Vec<T>, ParseError> {
         let mut items = vec![item(self)?];
         while self.accept(",")? {

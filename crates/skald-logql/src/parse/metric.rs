@@ -8,7 +8,7 @@ use crate::ast::{
     BinaryExpr, BinaryOp, Expr, Grouping, LabelReplace, MatchGroup, MetricExpr, RangeOp, VectorAggregation, VectorMatching, VectorOp,
 };
 
-/// An expression and how deep it nests. Boxed, so that the stack stays small where the grammar nests.
+/// An expression and its nesting depth. Boxed to keep recursive stack frames small.
 struct Node {
     expr: Box<Expr>,
     depth: usize,
@@ -19,7 +19,7 @@ impl Node {
         Node { expr: Box::new(Expr::Metric(expr)), depth }
     }
 
-    /// What [`Parser::inner`] read.
+    /// Unwraps the result of [`Parser::inner`].
     fn into_numbers(self) -> MetricExpr {
         match *self.expr {
             Expr::Metric(expr) => expr,
@@ -28,7 +28,7 @@ impl Node {
     }
 }
 
-/// What can stand between an operator and its right side.
+/// The modifiers between an operator and its right operand.
 struct Modifiers {
     return_bool: bool,
     matching: VectorMatching,
@@ -40,7 +40,7 @@ impl Parser<'_> {
         if *self.peek()? == TokenKind::End { Ok(*node.expr) } else { self.unexpected(&[]) }
     }
 
-    /// An expression of operators that bind at least as tight as `least`; `left` was read already.
+    /// Parses operators with precedence `least` or higher. `left` is an operand that is already parsed.
     fn binary(&mut self, least: u8, left: Option<Node>) -> Result<Node, ParseError> {
         let mut left = match left {
             Some(left) => left,
@@ -100,7 +100,7 @@ impl Parser<'_> {
         Ok(Node::metric(MetricExpr::VectorLiteral(value), 1))
     }
 
-    /// An expression that gives numbers, inside a function; `left` was read already.
+    /// Parses a function's metric argument. `left` is an operand that is already parsed.
     fn inner(&mut self, left: Option<Node>) -> Result<Node, ParseError> {
         let node = self.nested(|parser| parser.binary(0, left))?;
         match *node.expr {
@@ -172,7 +172,7 @@ impl Parser<'_> {
 }
 
 fn aggregate(op: VectorOp, parameter: Option<u64>, inner: Node, grouping: Option<Grouping>) -> Node {
-    // `by ()` is one group, as no grouping is.
+    // `by ()` is the same as no grouping.
     let grouping = grouping.filter(|grouping| grouping.without || !grouping.labels.is_empty());
     let depth = inner.depth;
     Node::metric(MetricExpr::Vector(VectorAggregation { op, parameter, inner: Box::new(inner.into_numbers()), grouping }), depth)
@@ -184,7 +184,7 @@ fn replace(inner: Node, [dst, replacement, src, regex]: [String; 4]) -> Node {
     Node::metric(MetricExpr::LabelReplace(Box::new(replace)), depth)
 }
 
-/// Refuses parameters and groupings that the function does not take; gives `k`.
+/// Validates the function's parameter and grouping, and returns `k`.
 fn vector_parameter(op: VectorOp, parameter: Option<&Token>, grouping: Option<&Grouping>) -> Result<Option<u64>, ParseError> {
     let refuse = |message: String| Err(ParseError::new(message));
     let value = match (op, parameter) {
@@ -226,7 +226,7 @@ fn combine(op: BinaryOp, modifiers: Modifiers, left: Node, right: Node) -> Resul
     Ok(Node::metric(MetricExpr::Binary(Box::new(BinaryExpr { op, return_bool, matching, left, right })), depth))
 }
 
-/// Refuses a side that gives lines.
+/// Rejects a log query as an operand.
 fn numbers(op: BinaryOp, side: &str, expr: Expr) -> Result<MetricExpr, ParseError> {
     let kind = match expr {
         Expr::Metric(expr) => return Ok(expr),

@@ -1,21 +1,21 @@
-//! The token stream, and what every rule needs of it.
+//! The token stream and the helpers that all grammar rules share.
 
 use super::lexer::Lexer;
 use super::token::{Token, TokenKind};
 use super::{METRIC_DEPTH_MAX, ParseError};
 use crate::regex::{self, RegexError};
 
-/// Reads rules from tokens. One token is looked at before it is taken.
+/// A parser with one token of lookahead.
 ///
-/// Errors name the tokens that could stand at the place instead. A rule gives those names where it demands one of few; a rule that can
-/// end, or that more than four tokens could continue, leaves them out.
+/// Errors list the expected tokens if there are only a few. The list is omitted if the rule could end there, or if more than four tokens
+/// could follow.
 pub(super) struct Parser<'a> {
     lexer: Lexer<'a>,
     ahead: Option<Token>,
     depth: usize,
     /// Wide classes in all regular expressions so far.
     wide_classes: usize,
-    /// What all regular expressions so far cost to compile.
+    /// Total compile cost of the regular expressions so far.
     regex_cost: usize,
     judges_regexes: bool,
 }
@@ -25,7 +25,7 @@ impl<'a> Parser<'a> {
         Parser { lexer: Lexer::new(text), ahead: None, depth: 0, wide_classes: 0, regex_cost: 0, judges_regexes: true }
     }
 
-    /// Of a text whose regular expressions were judged before.
+    /// For input whose regular expressions are already validated.
     pub fn of_checked(text: &'a str) -> Self {
         Parser { judges_regexes: false, ..Parser::new(text) }
     }
@@ -92,7 +92,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The error of a next token that cannot stand here.
+    /// Fails with an error about the next token.
     pub fn unexpected<T>(&mut self, expecting: &[&str]) -> Result<T, ParseError> {
         self.peek()?;
         let token = self.ahead.as_ref().expect("just looked at");
@@ -104,7 +104,7 @@ impl<'a> Parser<'a> {
         Err(ParseError::at(token.at, message))
     }
 
-    /// Counts what a regular expression costs to read and to compile, and refuses a query of many dear ones.
+    /// Adds a regular expression's parse and compile cost to the query's total, and fails if that is too high.
     pub fn count_regex(&mut self, pattern: &str) -> Result<(), ParseError> {
         self.wide_classes += regex::wide_classes(pattern);
         if self.wide_classes <= regex::WIDE_CLASSES_MAX {

@@ -3,7 +3,7 @@
 use crate::pattern::{Part, parts};
 use std::collections::HashSet;
 
-/// Refuses an expression without a named capture, with two captures side by side, or with a name twice.
+/// Rejects an expression with no named capture, adjacent captures or a duplicate name.
 pub(super) fn check(text: &str) -> Result<(), String> {
     if text.is_empty() {
         return Err("parse error at line 1, col 1: syntax error: unexpected $end, expecting IDENTIFIER or LITERAL".to_owned());

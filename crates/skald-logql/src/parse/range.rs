@@ -7,7 +7,7 @@ use super::{ParseError, check, filter};
 use crate::ast::{Grouping, LogExpr, RangeAggregation, RangeOp, Unwrap};
 use std::time::Duration;
 
-/// A selector with all that can stand around its range.
+/// A log query with its unwrap, range and offset.
 struct LogRange {
     log: LogExpr,
     unwrap: Option<Unwrap>,
@@ -15,14 +15,14 @@ struct LogRange {
     offset_nanos: i64,
 }
 
-/// What stood in parentheses: whole with its range, or what the range after the parenthesis belongs to.
+/// The contents of parentheses: a complete log range, or a query whose range follows the closing parenthesis.
 enum Inside {
     Whole(LogRange),
     Open(LogExpr, Option<Unwrap>),
 }
 
 impl Parser<'_> {
-    /// What follows the function's name.
+    /// Parses the rest of the aggregation after the function name.
     pub fn range_aggregation(&mut self, op: RangeOp) -> Result<RangeAggregation, ParseError> {
         self.demand("(", &["("])?;
         let parameter = match self.peek()? {
@@ -79,7 +79,7 @@ impl Parser<'_> {
         Ok(LogRange { log, unwrap, range, offset_nanos })
     }
 
-    /// From the selector on. In parentheses it may end before the closing one without a range.
+    /// Parses from the selector on. Inside parentheses, the range may be missing.
     fn inside_range(&mut self, parenthesised: bool) -> Result<Inside, ParseError> {
         let matchers = self.selector()?;
         let early = match self.accept_range()? {
@@ -133,7 +133,7 @@ impl Parser<'_> {
         }
     }
 
-    /// What follows `unwrap`.
+    /// Parses the rest of an `unwrap` stage.
     fn unwrap(&mut self) -> Result<Unwrap, ParseError> {
         let (label, conversion) = match *self.peek()? {
             TokenKind::Conversion(conversion) => {

@@ -1,4 +1,4 @@
-//! The shapes of string and number literals, which are Go's.
+//! String and number literals, in Go syntax.
 
 /// Reads the string literal at the start of `text`: its value and its length in bytes.
 pub(super) fn read_string(text: &str) -> Result<(String, usize), &'static str> {
@@ -41,7 +41,7 @@ pub(super) fn scan_quoted(text: &str, quote: char) -> Result<(usize, usize), &'s
     Err("literal not terminated")
 }
 
-/// The value of what stands between double quotes, whose shape was checked.
+/// Unescapes the contents of a validated double-quoted string.
 fn unescape(text: &str) -> Result<String, &'static str> {
     let mut out = Vec::with_capacity(text.len());
     let mut rest = text;
@@ -145,7 +145,7 @@ pub(super) fn scan_number(text: &str) -> Result<usize, &'static str> {
     Ok(end)
 }
 
-/// The complaint about a digit that the base does not have.
+/// The error message for a digit that is invalid in the base.
 fn invalid_digit(digit: u8, name: &str) -> &'static str {
     match (name, digit) {
         ("octal", b'8') => "invalid digit '8' in octal literal",

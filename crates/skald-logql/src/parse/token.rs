@@ -1,4 +1,4 @@
-//! The words of LogQL and the names that errors give them.
+//! LogQL tokens and their names in error messages.
 
 use crate::ast::{Conversion, RangeOp, VectorOp};
 use std::time::Duration;
@@ -18,11 +18,11 @@ pub(super) struct Position {
     pub column: usize,
 }
 
-/// What a token is, with the value of those that have one.
+/// A token's type and value.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum TokenKind {
     Identifier,
-    /// A character that starts nothing; errors call it an identifier.
+    /// A character that starts no token. Errors report it as an identifier.
     Stray,
     String(String),
     Number,
@@ -68,7 +68,7 @@ impl TokenKind {
         }
     }
 
-    /// Whether errors at this token lose their line: a token put together from several base tokens.
+    /// Whether errors at this token omit the line number. True for tokens composed of several base tokens.
     pub fn loses_line(&self) -> bool {
         match self {
             Self::Duration(_) | Self::Bytes(_) | Self::Range(_) | Self::Flag(_) => true,

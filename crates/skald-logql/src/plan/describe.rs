@@ -1,4 +1,4 @@
-//! What a plan does, for people: a tree of operators from the answer down to what is read.
+//! A human-readable description of a plan: a tree of operators from the result down to the reads.
 
 use super::metric::Node;
 use super::rewrite::{Rewrite, Rewrites};
@@ -8,31 +8,31 @@ use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey
 use crate::units::format_fixed;
 use skald_model::TimeRange;
 
-/// A part of a plan. What it works on comes from its inputs.
+/// A node of the plan tree.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Operator {
-    /// What it is, such as `sum` or `count_over_time`.
+    /// For example `sum` or `count_over_time`.
     pub name: String,
-    /// What else is to be said of it, by name.
+    /// Named details.
     pub properties: Vec<(&'static str, Property)>,
-    /// Of an operator that reads: all that entries pass, in the order in which it runs.
+    /// For a leaf, its stages in execution order.
     pub stages: Vec<PlannedStage>,
-    /// Of an operator that reads: its place among those of the plan.
+    /// For a leaf, its index in the plan.
     pub leaf: Option<usize>,
     pub inputs: Vec<Operator>,
 }
 
-/// Something said of an operator.
+/// The value of an operator's property.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Property {
     Text(String),
     List(Vec<String>),
-    /// A first instant and one that is no longer in.
+    /// A half-open time range.
     Range(TimeRange),
 }
 
 impl Plan {
-    /// The operators of the plan of `expr`, from the answer down.
+    /// The operator tree of this plan, which was made from `expr`.
     pub fn describe(&self, expr: &Expr) -> Operator {
         match (self, expr) {
             (Plan::Log(plan), _) => plan.describe(),
@@ -46,7 +46,7 @@ impl Plan {
     }
 }
 
-/// The range aggregations of an expression in the order in which leaves are made of them.
+/// Collects an expression's range aggregations in leaf order.
 fn add_ranges<'a>(expr: &'a MetricExpr, ranges: &mut Vec<&'a RangeAggregation>) {
     match expr {
         MetricExpr::Range(range) => ranges.push(range),
@@ -75,7 +75,7 @@ impl Operator {
         self
     }
 
-    /// Says what is read, and what happens to it.
+    /// Describes a leaf's reads and stages.
     fn reads(mut self, leaf: usize, selector: &Selector, range: TimeRange, pipeline: &Pipeline, rewrites: Rewrites) -> Self {
         self.leaf = Some(leaf);
         self.stages = pipeline.stages().to_vec();

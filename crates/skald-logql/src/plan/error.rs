@@ -16,7 +16,7 @@ pub enum PlanError {
         /// What is wrong with it.
         cause: String,
     },
-    /// A regular expression of a matcher is wrong.
+    /// A matcher has an invalid regular expression.
     #[error("parse error : {0}")]
     Regex(String),
     /// An aggregation of something that has no series.
@@ -34,7 +34,6 @@ pub enum PlanError {
 }
 
 impl PlanError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::NotImplemented { .. } => ErrorKind::NotImplemented,

@@ -14,8 +14,8 @@ pub(super) struct FragmentOf<'a> {
 }
 
 impl FragmentOf<'_> {
-    /// The leaf's [`fragment`](crate::exec::RangeLeaf::fragment): the parts themselves, since their canonical form rounds some numbers, and
-    /// what `pipeline` was told about the rest of the query.
+    /// The leaf's [`fragment`](crate::exec::RangeLeaf::fragment). Includes the pipeline's hints, and uses `Debug` output because the
+    /// canonical form rounds some numbers.
     pub(super) fn text(&self, pipeline: &Pipeline, rewrites: Rewrites) -> Option<Arc<str>> {
         if pipeline.sees_clock() {
             return None;

@@ -1,13 +1,13 @@
-//! What parsers are told about the rest of the query.
+//! Parser hints derived from the rest of the query.
 //!
-//! This decides which labels are extracted and so which errors are seen: a parser stops once it has found all that is listed.
+//! Hints affect which labels are extracted, and so which errors appear: a parser stops once it has found all required labels.
 
 use super::PlanError;
 use crate::ast::{LabelFilter, LabelFormat, Stage, Unwrap};
 use crate::exec::{Condition, ERROR, EXTRACTED, Hints, Step};
 use std::collections::HashSet;
 
-/// Which labels of entries the rest of the query looks at.
+/// The labels that the rest of the query uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Wanted<'a> {
     All,
@@ -15,7 +15,7 @@ pub(super) enum Wanted<'a> {
     Groups(&'a [String]),
 }
 
-/// The hints for `stages` and what is unwrapped after them, under `wanted`.
+/// Computes the hints for `stages` followed by `unwrap`.
 pub(super) fn hints(stages: &[Stage], steps: &[Step], unwrap: Option<&Unwrap>, wanted: Wanted<'_>) -> Result<Hints, PlanError> {
     let (required, early) = match wanted {
         Wanted::All => (None, true),

@@ -6,14 +6,14 @@ use skald_model::{TimeRange, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A query that gives lines.
+/// A planned log query.
 #[derive(Debug, Clone)]
 pub struct LogPlan {
     selector: Selector,
     request: Arc<LogRequest>,
     stops_at_limit: bool,
     thinning: Option<Arc<Thinning>>,
-    /// Where only the first entry of each of these times is wanted; ascending.
+    /// If set, only the first entry at each of these sorted timestamps is kept.
     times: Option<Arc<[Timestamp]>>,
 }
 
@@ -22,8 +22,7 @@ impl LogPlan {
         Self::with_columns(log, params, Columns::All)
     }
 
-    /// A query whose entries are looked at for their lines and the metadata of `columns` alone: no more than these, and what stages need, is
-    /// read.
+    /// Plans a query whose caller uses only the lines and the metadata in `columns`. Nothing else is read unless a stage needs it.
     ///
     /// # Errors
     /// See [`PlanError`].
@@ -44,7 +43,7 @@ impl LogPlan {
         Ok(LogPlan { selector, request, stops_at_limit, thinning, times: None })
     }
 
-    /// The stages for those who only ask which entries pass: no more is read than that takes.
+    /// A pipeline that only decides which entries pass, and reads no more than that requires.
     ///
     /// # Errors
     /// See [`PlanError`].
@@ -53,17 +52,17 @@ impl LogPlan {
         stages::compile(&log.stages, None, params.now, Wanted::All, needs, params.rewrites)
     }
 
-    /// How its entries are thinned, where it has an interval: the times that this leaves are to be given to [`LogPlan::at`].
+    /// Set if the query has an interval. Pass the timestamps it chooses to [`LogPlan::at`].
     pub fn thinning(&self) -> Option<&Arc<Thinning>> {
         self.thinning.as_ref()
     }
 
-    /// The same query for the first entry of each of these times alone, which ascend.
+    /// Restricts the query to the first entry at each of `times`, which must be sorted.
     pub fn at(&self, times: Vec<Timestamp>) -> Self {
         LogPlan { stops_at_limit: false, thinning: None, times: Some(times.into()), ..self.clone() }
     }
 
-    /// Whether it wants anything between two times, both included.
+    /// Whether the query may need entries in `min..=max`.
     pub fn wants_between(&self, min: Timestamp, max: Timestamp) -> bool {
         self.times.as_ref().is_none_or(|times| times.get(times.partition_point(|at| *at < min)).is_some_and(|at| *at <= max))
     }
@@ -72,7 +71,6 @@ impl LogPlan {
         &self.selector
     }
 
-    /// Stages that entries pass.
     pub fn pipeline(&self) -> &Pipeline {
         &self.request.pipeline
     }
@@ -90,17 +88,17 @@ impl LogPlan {
         self.request.limit
     }
 
-    /// Whether it is best read piece by piece, from the end that it begins at.
+    /// Whether it is best read incrementally, in query direction.
     pub fn stops_at_limit(&self) -> bool {
         self.stops_at_limit
     }
 
-    /// Whether the answer is the first entries there are, up to the limit, whatever they hold.
+    /// Whether the result is simply the first `limit` entries, regardless of content.
     pub fn takes_first_entries(&self) -> bool {
         self.stops_at_limit && self.thinning.is_none() && self.pipeline().passes_everything()
     }
 
-    /// Something to add batches to; several may be filled apart and merged.
+    /// Creates a collector. Several can be filled independently and merged.
     pub fn collector(&self) -> LogCollector {
         LogCollector::new(Arc::clone(&self.request), self.times.clone())
     }

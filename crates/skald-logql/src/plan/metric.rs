@@ -15,17 +15,17 @@ use skald_model::Timestamp;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Most series that a leaf below other functions may count.
+/// Maximum number of series in a leaf that feeds other functions.
 const INNER_SERIES_MAX: usize = 200_000;
 
-/// A query that gives numbers.
+/// A planned metric query.
 #[derive(Debug)]
 pub struct MetricPlan {
     pub(super) root: Node,
     pub(super) leaves: Vec<Arc<RangeLeaf>>,
-    /// By leaf: how many of its series decide the answer, where not all do.
+    /// For each leaf, any top-k limit pushed down to it.
     pub(super) tops: Vec<Option<Top>>,
-    /// By leaf: whether a sum above it is made by its groups.
+    /// For each leaf, whether a `sum` was pushed down to it.
     pub(super) sums: Vec<bool>,
     steps: Steps,
     instant: bool,
@@ -40,7 +40,7 @@ pub(super) enum Node {
     Number(f64),
     /// `vector(…)`
     Constant(f64),
-    /// One at the steps where a leaf has no value.
+    /// 1 at each step where the leaf has no value.
     Absent {
         leaf: usize,
         labels: LabelSet,
@@ -105,7 +105,7 @@ impl MetricPlan {
         })
     }
 
-    /// The range aggregations to count; none where only numbers are asked for.
+    /// The range aggregations to evaluate. Empty if the query has only constants.
     pub fn leaves(&self) -> &[Arc<RangeLeaf>] {
         &self.leaves
     }
@@ -122,7 +122,7 @@ impl MetricPlan {
         self.finish_within(states, &Unbounded)
     }
 
-    /// As [`MetricPlan::finish`], asking `bounds` every now and then.
+    /// Like [`MetricPlan::finish`], but checks `bounds` periodically.
     ///
     /// # Errors
     /// See [`EvalError`].
@@ -142,7 +142,7 @@ impl MetricPlan {
         }
     }
 
-    /// Evaluates a node; what its value holds is added to the account, and what it was made of taken away.
+    /// Evaluates a node. Charges the result's memory to `account` and releases that of its inputs.
     fn eval(&self, node: &Node, leaves: &mut [Option<StepVectors>], account: &Account<'_>) -> Result<Value, EvalError> {
         Ok(match node {
             Node::Number(value) => Value::Number(*value),
@@ -184,7 +184,7 @@ impl MetricPlan {
         })
     }
 
-    /// A value that was made of others, which held `before` bytes.
+    /// Accounts for a result that replaces inputs of `before` bytes.
     fn made(vectors: StepVectors, before: usize, account: &Account<'_>) -> Result<Value, EvalError> {
         account.add(vectors.heap_bytes())?;
         account.sub(before);
@@ -201,7 +201,7 @@ impl Value {
     }
 }
 
-/// Whether samples are ordered by value somewhere.
+/// Whether the expression contains `sort` or `sort_desc`.
 fn sorts(expr: &MetricExpr) -> bool {
     match expr {
         MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => false,
@@ -218,7 +218,7 @@ struct Builder {
     leaves: Vec<Arc<RangeLeaf>>,
     tops: Vec<Option<Top>>,
     sums: Vec<bool>,
-    /// What the patterns in templates cost so far.
+    /// Total cost of the patterns in templates so far.
     template_cost: usize,
     series_max: usize,
     approx_topk: bool,
@@ -252,7 +252,7 @@ impl Builder {
             (VectorOp::ApproxTopk, _) if !self.approx_topk => return Err(PlanError::ApproxTopkOff),
             (VectorOp::ApproxTopk, _) if !self.instant => return Err(PlanError::ApproxTopkOverSteps),
             (_, MetricExpr::Literal(_)) => return Err(PlanError::NoSeries("*syntax.LiteralExpr")),
-            // Counts and sums add up, so the sum over groups is counted in the first place.
+            // Counts and sums are additive, so the leaf can aggregate directly into the sum's groups.
             (VectorOp::Sum, MetricExpr::Range(range)) if rewrite::adds_up(range) => {
                 return self.leaf(range, Some(vector.grouping.as_ref()), is_root);
             }
@@ -270,7 +270,7 @@ impl Builder {
         Ok(Node::Binary { op: binary.op, return_bool: binary.return_bool, matching: binary.matching.clone(), left, right })
     }
 
-    /// A leaf, under the grouping of a sum that it counts for: `Some(None)` is the sum over everything.
+    /// Plans a leaf. `sum` is the grouping of a `sum` directly above it; `Some(None)` is an ungrouped sum.
     fn leaf(&mut self, range: &RangeAggregation, sum: Option<Option<&Grouping>>, is_root: bool) -> Result<Node, PlanError> {
         let on = |rewrite| self.rewrites.has(rewrite);
         let value = leaf_value(range)?;
@@ -318,7 +318,7 @@ impl Builder {
     }
 }
 
-/// Labels of a selector that every stream it could find would have: those with one matcher, an equality.
+/// The labels that every matching stream would have: those whose only matcher is an equality.
 fn absent_labels(matchers: &[Matcher]) -> LabelSet {
     let mut counts = HashMap::<&str, usize>::new();
     matchers.iter().for_each(|matcher| *counts.entry(&matcher.name).or_default() += 1);
@@ -327,7 +327,6 @@ fn absent_labels(matchers: &[Matcher]) -> LabelSet {
     LabelSet::from_pairs(equal.map(|matcher| (matcher.name.clone(), matcher.value.clone())).collect())
 }
 
-/// What a leaf makes of its entries.
 fn leaf_value(range: &RangeAggregation) -> Result<LeafValue, PlanError> {
     let unwraps = range.unwrap.is_some();
     let fold = match range.op {
@@ -350,7 +349,7 @@ fn leaf_value(range: &RangeAggregation) -> Result<LeafValue, PlanError> {
     if unwraps { Ok(LeafValue::Folded(fold)) } else { Err(PlanError::not_implemented(format!("{} without unwrap", range.op))) }
 }
 
-/// The stages without `line_format` where nobody looks at the line that it makes.
+/// Removes `line_format` stages whose output is never read.
 fn without_idle_formats(stages: &[Stage], value: LeafValue) -> Vec<Stage> {
     let mut kept = stages.to_vec();
     if !value.counts_bytes() {

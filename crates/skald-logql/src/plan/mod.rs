@@ -23,33 +23,33 @@ pub use log::LogPlan;
 pub use metric::MetricPlan;
 pub use rewrite::{Rewrite, Rewrites};
 
-/// When and how much a query asks for.
+/// A query's time range, limits and options.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Params {
-    /// First instant of lines, or time of the first step.
+    /// Inclusive start of a log query, or the first step of a metric query.
     pub start: Timestamp,
-    /// First instant after the lines, or the time that no step passes; the time of an instant query.
+    /// Exclusive end of a log query, upper bound for steps, or the time of an instant query.
     pub end: Timestamp,
-    /// Distance of steps; `None` asks a metric query at the instant `end`.
+    /// Interval between steps. `None` for an instant query at `end`.
     pub step: Option<Duration>,
     pub limit: usize,
     pub direction: Direction,
-    /// Least distance of lines; zero takes all. See [`LogPlan::thinning`].
+    /// Minimum time between returned lines; zero for all lines. See [`LogPlan::thinning`].
     pub interval: Duration,
-    /// Most series of a metric query.
+    /// Maximum number of series in a metric query.
     pub max_series: usize,
     /// What templates see as the current time.
     pub now: Timestamp,
-    /// Whether `approx_topk` is answered.
+    /// Whether `approx_topk` is allowed.
     pub approx_topk: bool,
-    /// Reads the time where what each stage does is to be seen.
+    /// The clock for timing stages, if profiling is on.
     pub profile: Option<ProfileClock>,
-    /// What the plan may do to be cheaper.
+    /// The enabled optimisations.
     pub rewrites: Rewrites,
 }
 
 impl Params {
-    /// Everything from `start` to `end`, newest first, without bounds and with all rewrites; the present is `start`.
+    /// Everything from `start` to `end`, newest first, with no limits and all rewrites. `now` is set to `start`.
     pub fn over(start: Timestamp, end: Timestamp) -> Self {
         Params {
             start,
@@ -86,7 +86,7 @@ pub fn plan(expr: &Expr, params: &Params) -> Result<Plan, PlanError> {
 }
 
 impl Params {
-    /// The lines of a log query, end exclusive; an instant holds itself.
+    /// A log query's half-open range. If `start` equals `end`, it contains that one instant.
     pub(crate) fn log_range(&self) -> TimeRange {
         let end = if self.start == self.end { Timestamp(self.end.0.saturating_add(1)) } else { self.end };
         TimeRange::new(self.start, end)

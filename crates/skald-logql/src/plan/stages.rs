@@ -1,4 +1,4 @@
-//! Stages in the order in which they run, compiled.
+//! Orders and compiles pipeline stages.
 
 use super::hints::{Wanted, hints};
 use super::{PlanError, Rewrites, rewrite};
@@ -10,8 +10,7 @@ use crate::exec::{
 use crate::regex;
 use skald_model::Timestamp;
 
-/// Compiles `stages`, after which `unwrap` takes a value. `needs` is what the use of their result needs, `wanted` the labels that it
-/// looks at.
+/// Compiles `stages`, optionally followed by `unwrap`. `needs` and `wanted` are the data and labels that the pipeline's consumer uses.
 pub(super) fn compile(
     stages: &[Stage],
     unwrap: Option<&Unwrap>,
@@ -45,7 +44,7 @@ pub(super) fn compile(
     Ok(rewrite::pipeline(line_filters, steps, texts, hints, needs, rewrites))
 }
 
-/// Refuses templates whose patterns are too large together.
+/// Fails if the combined cost of the templates' patterns is too high.
 pub(super) fn patterns_fit(template_cost: usize) -> Result<(), PlanError> {
     if template_cost <= regex::COST_MAX {
         return Ok(());
@@ -59,7 +58,7 @@ enum Run<'a> {
     Stage(&'a Stage),
 }
 
-/// Line filters move to the front of the stages around them, up to the next label filter or stage that changes the line.
+/// Moves line filters ahead of other stages, but not past a label filter or a stage that changes the line.
 fn in_order(stages: &[Stage]) -> Vec<Run<'_>> {
     let mut runs = Vec::new();
     let is_barrier = |stage: &Stage| matches!(stage, Stage::LabelFilter(_) | Stage::LineFormat(_) | Stage::Unpack | Stage::Decolorize);
@@ -91,7 +90,6 @@ pub(super) fn condition(filter: &LabelFilter) -> Result<Condition, PlanError> {
     Condition::compile(filter).map_err(wrong_condition)
 }
 
-/// Compiles what takes values from a label.
 pub(super) fn unwrapper(unwrap: &Unwrap) -> Result<Unwrapper, PlanError> {
     Unwrapper::compile(unwrap).map_err(wrong_condition)
 }

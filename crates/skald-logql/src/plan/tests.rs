@@ -24,7 +24,7 @@ fn rows(entries: &[Given<'_>]) -> Rows {
     builder.finish()
 }
 
-/// The same rows, each column keeping each value once.
+/// The same rows with dictionary-encoded columns.
 fn with_dictionaries(rows: &Rows) -> Rows {
     let dictionary = |column: &Column| {
         let mut words: Vec<&[u8]> = (0..column.len()).map(|row| column.value(row)).collect();

@@ -9,7 +9,7 @@ const POSIX: [&str; 14] =
 /// A range of this many characters counts as wide.
 const WIDE: u32 = 1024;
 
-/// Appends one character that means itself, in or out of a class.
+/// Appends a literal character, escaped for use inside or outside a class.
 pub(super) fn push_char(out: &mut String, c: char) {
     if c.is_ascii_alphanumeric() || c == '_' || !(c.is_ascii() || c.is_control()) {
         out.push(c);
@@ -18,7 +18,7 @@ pub(super) fn push_char(out: &mut String, c: char) {
     }
 }
 
-/// What `\d`, `\s` and `\w` (upper case: all else) stand for inside brackets.
+/// The expansion of `\d`, `\s`, `\w` and their negations inside brackets.
 pub(super) fn perl(letter: char) -> &'static str {
     match letter {
         'd' => "0-9",
@@ -30,12 +30,12 @@ pub(super) fn perl(letter: char) -> &'static str {
     }
 }
 
-/// A class read.
+/// A translated class.
 pub(super) struct Translated {
     pub text: String,
-    /// Bytes of the pattern that it takes.
+    /// Bytes consumed from the pattern.
     pub len: usize,
-    /// Parts of it that hold many characters.
+    /// Number of wide classes.
     pub wide: usize,
 }
 

@@ -1,15 +1,15 @@
-//! What compiled patterns cost, known before they are compiled.
+//! Estimates the cost of a pattern before compiling it.
 
 use super::{Flags, parse};
 use regex_syntax::hir::{Class, Hir, HirKind};
 
-/// What the patterns of one query may cost together. Compiling that much takes a part of a second and some ten megabytes.
+/// Maximum total cost of a query's patterns. Compiling this much takes under a second and on the order of ten megabytes.
 pub const COST_MAX: usize = 500_000;
 
-/// What every pattern costs, however short.
+/// Fixed overhead per pattern.
 const PATTERN_COST: usize = 250;
 
-/// About how many states the compiled `pattern` has, and more for being one; nothing if Go refuses it.
+/// The approximate number of states in the compiled pattern, plus a fixed overhead. 0 if the pattern is invalid in Go.
 pub fn cost(pattern: &str) -> usize {
     parse(pattern, Flags::SEARCH).map_or(0, |hir| states(&hir).saturating_add(PATTERN_COST))
 }
@@ -21,7 +21,7 @@ fn states(hir: &Hir) -> usize {
         HirKind::Class(Class::Bytes(_)) => 1,
         HirKind::Class(Class::Unicode(class)) => match class.ranges().iter().filter(|range| !range.end().is_ascii()).count() {
             0 => 1,
-            // A range of characters is some ranges of bytes behind each other.
+            // A character range compiles to sequences of byte ranges.
             wide => wide.saturating_mul(2).saturating_add(8),
         },
         HirKind::Repetition(repetition) => {

@@ -1,6 +1,6 @@
 use skald_model::ErrorKind;
 
-/// Why a pattern is refused, in the words of Go's `regexp`; each holds the part of the pattern at fault.
+/// An invalid pattern, with the message of Go's `regexp`. Variants hold the offending part of the pattern.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RegexError {
     #[error("error parsing regexp: missing closing ): `{0}`")]
@@ -32,7 +32,6 @@ pub enum RegexError {
 }
 
 impl RegexError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::MissingParen(_)

@@ -1,11 +1,11 @@
-//! Regular expressions that are literals in disguise, by the rules that decide what label filters match.
+//! Simplifies regular expressions to literal tests, by the rules that define what label filters match.
 //!
-//! The rules are older than this code and observable: `al.*` on a label tests for a substring, `foo|.*` loses its second branch.
+//! The rules predate this code and affect results: `al.*` on a label is a substring test, and `foo|.*` loses its second branch.
 
 use super::translate;
 use regex_syntax::ast::{self, Ast};
 
-/// What a simple regular expression asks for.
+/// A simplified regular expression.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Simple {
     Anything,
@@ -21,7 +21,7 @@ pub(crate) enum Piece {
     Literal {
         text: String,
         fold: bool,
-        /// Whether a label's value has to be this text, instead of holding it.
+        /// Whether a label value must equal this text rather than contain it.
         exact: bool,
     },
 }
@@ -50,7 +50,7 @@ enum Node {
     },
     Concat(Vec<Node>),
     Alternate(Vec<Node>),
-    /// Anything that no rule knows.
+    /// Anything that no rule can simplify.
     Opaque,
 }
 
@@ -73,7 +73,7 @@ impl Flags {
     }
 }
 
-/// `None` when flags occur that are not understood.
+/// `None` if the pattern uses unsupported flags.
 fn lower(ast: &Ast, flags: &mut Flags) -> Option<Node> {
     Some(match ast {
         Ast::Empty(_) => Node::Empty,
@@ -164,7 +164,7 @@ fn concat_of(mut parts: Vec<Node>) -> Node {
     }
 }
 
-/// An alternation whose neighbours with a common literal prefix are written once, and whose neighbouring single characters are a class.
+/// Builds an alternation, factoring common literal prefixes out of adjacent branches and merging adjacent single characters into a class.
 fn factor(branches: Vec<Node>) -> Node {
     let mut factored: Vec<Node> = Vec::new();
     let mut at = 0;

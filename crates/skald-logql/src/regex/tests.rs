@@ -7,7 +7,7 @@ fn check_error(pattern: &str, want: &str) {
     assert_eq!(got, format!("error parsing regexp: {want}"), "{pattern:?}");
 }
 
-/// Whether the program of a pattern is kept once it was compiled. Tests beside this one may take its place at once, but not always.
+/// Checks whether a compiled pattern is cached. Retries, because concurrent tests may evict it.
 #[track_caller]
 fn check_kept(pattern: &str, want: bool) {
     let is_kept_now = |_| compile(pattern, Flags::SEARCH).is_ok() && is_kept(pattern, Flags::SEARCH);

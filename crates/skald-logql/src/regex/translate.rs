@@ -2,33 +2,33 @@ use super::RegexError;
 use super::class::{self, push_char};
 use std::collections::HashSet;
 
-/// The most often that anything may be repeated, nested counts multiplied.
+/// Maximum repeat count. Nested counts multiply.
 const REPEAT_MAX: u32 = 1000;
 /// How deep groups may nest.
 const NEST_MAX: usize = 200;
-/// How many wide classes (`\pL`, `[\x00-\x{ffff}]`) may stand in a pattern: each takes kilobytes, and milliseconds to ignore case in.
+/// Maximum number of wide classes (`\pL`, `[\x00-\x{ffff}]`) in a pattern. Each takes kilobytes of memory and milliseconds to case-fold.
 pub const WIDE_CLASSES_MAX: usize = 100;
 
 /// Writes a Go pattern in Rust's syntax.
 ///
 /// # Errors
-/// [`RegexError`] where Go refuses the pattern.
+/// [`RegexError`] if the pattern is invalid in Go.
 pub fn translate(pattern: &str) -> Result<String, RegexError> {
     Translator::read(pattern).map(|translator| translator.out)
 }
 
-/// The names of all named groups in order, one that comes twice also twice; none if Go refuses the pattern.
+/// The names of all named groups in order, including duplicates. Empty if the pattern is invalid in Go.
 pub fn capture_names(pattern: &str) -> Vec<String> {
     capture_groups(pattern).into_iter().map(|(_, name)| name).collect()
 }
 
-/// The numbers and names of all named groups, in order; none if Go refuses the pattern.
+/// The numbers and names of all named groups in order. Empty if the pattern is invalid in Go.
 pub fn capture_groups(pattern: &str) -> Vec<(usize, String)> {
     let owned = |(group, name): (usize, &str)| (group, name.to_owned());
     Translator::read(pattern).map(|translator| translator.names.into_iter().map(owned).collect()).unwrap_or_default()
 }
 
-/// How many wide classes stand in a pattern; none if Go refuses it.
+/// The number of wide classes in a pattern; 0 if it is invalid in Go.
 pub fn wide_classes(pattern: &str) -> usize {
     Translator::read(pattern).map_or(0, |translator| translator.wide)
 }
@@ -39,24 +39,24 @@ struct Translator<'a> {
     out: String,
     /// The open groups, the whole pattern first.
     groups: Vec<Group>,
-    /// Where the repetition operator starts that was read last, if nothing came after it.
+    /// Start of the previous token, if it was a repetition operator.
     last_repeat: Option<&'a str>,
-    /// Of the groups that have one, with their numbers.
+    /// The number and name of each named group.
     names: Vec<(usize, &'a str)>,
-    /// Groups that capture.
+    /// Number of capturing groups.
     captures: usize,
     /// The same names for look-up.
     seen: HashSet<&'a str>,
-    /// Classes of many characters.
+    /// Number of wide classes.
     wide: usize,
 }
 
-/// What is known of a group that is not closed yet.
+/// An open group.
 #[derive(Default)]
 struct Group {
-    /// How often at most something in it is repeated, for the part that a repetition operator would take next; none if it could take none.
+    /// The highest repeat count within the item that a following repetition operator would apply to. `None` if there is no such item.
     last: Option<u32>,
-    /// The same for all of the group.
+    /// The highest repeat count within the whole group.
     most: u32,
 }
 
@@ -136,12 +136,12 @@ impl<'a> Translator<'a> {
         taken
     }
 
-    /// The pattern from `len` bytes before what is left.
+    /// The remaining pattern, plus the last `len` consumed bytes.
     fn rest_before(&self, len: usize) -> &'a str {
         &self.pattern[self.pattern.len() - self.rest.len() - len..]
     }
 
-    /// Writes something that can be repeated, for `len` bytes of the pattern.
+    /// Consumes `len` bytes and emits `text` as a repeatable atom.
     fn atom(&mut self, text: &str, len: usize) {
         self.take(len);
         self.out.push_str(text);
@@ -156,7 +156,7 @@ impl<'a> Translator<'a> {
         self.atom(&text, len);
     }
 
-    /// After an operator that starts at `from` was taken: its lazy mark, and what Go refuses.
+    /// Finishes the repetition operator that starts at `from`: handles a lazy `?` and applies Go's checks.
     fn repeat(&mut self, before: Option<&'a str>, from: &'a str, most: u32) -> Result<(), RegexError> {
         if self.rest.starts_with('?') {
             self.take(1);
@@ -261,7 +261,7 @@ impl<'a> Translator<'a> {
             return Err(RegexError::NamedCapture(from[..=end].to_owned()));
         }
         self.take(end + 1);
-        // Rust refuses a name that comes twice or starts with a digit; such a group is kept without its name.
+        // Rust rejects names that are duplicates or start with a digit, so such groups are emitted unnamed.
         let named = !name.starts_with(|c: char| c.is_ascii_digit()) && self.seen.insert(name);
         self.captures += 1;
         self.names.push((self.captures, name));
@@ -291,7 +291,7 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// `\Q…\E`: everything in between is plain.
+    /// `\Q…\E`: everything in between is literal.
     fn quoted(&mut self) {
         self.take(2);
         let (text, end) = match self.rest.find("\\E") {

@@ -1,6 +1,7 @@
-//! The functions that templates of an agent have and those of LogQL lack, or that do something else there.
+//! Template functions that only the agent has, or that differ from their LogQL versions.
 //!
-//! The lower-case ones take their subject last, for pipes. What looks outside (the environment, the network, random numbers, keys) is left out.
+//! The lowercase ones take their subject last, for use in pipes. Functions for the environment, network, random numbers and keys are
+//! omitted.
 
 use super::functions::{text, time_of};
 use super::signature::{Kind, Pure, Run, Signature};
@@ -13,7 +14,7 @@ use std::sync::LazyLock;
 type Given<'a> = &'a [Value];
 type Got = Result<Value, String>;
 
-/// The layout of a date in a form of HTML.
+/// The date layout of HTML forms.
 const HTML_DATE: &str = "2006-01-02";
 
 pub(super) static FUNCTIONS: LazyLock<HashMap<&'static str, Signature>> = LazyLock::new(|| {
@@ -130,7 +131,7 @@ fn date_in_zone(args: Given<'_>, now: i64) -> Got {
     Ok(Value::text(&time_of(&args[1], now).in_zone(text(&args[2])).format(text(&args[0]))))
 }
 
-/// A time later, or earlier, by a duration; a text that is none changes nothing.
+/// Shifts a time by a duration. An invalid duration leaves it unchanged.
 fn modified(args: Given<'_>) -> Got {
     let Value::Time(time) = &args[1] else { return Err("not a time".to_owned()) };
     Ok(Value::Time(time.plus(parse_go_duration(text(&args[0])).unwrap_or(0))))

@@ -1,6 +1,6 @@
-//! Functions over lists and maps, and JSON, that only templates of an agent have.
+//! Agent-only template functions for lists, maps and JSON.
 //!
-//! A list or map that a template makes holds no other lists or maps: what nests is only what was read from JSON, so its depth is bounded.
+//! Templates cannot build nested lists or maps. Nesting comes only from parsed JSON, so depth is bounded.
 
 use super::functions::text;
 use super::numbers::int;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 type Given<'a> = &'a [Value];
 type Got = Result<Value, String>;
 
-/// Items that one function makes.
+/// Maximum number of items that one function returns.
 const ITEMS_MAX: usize = 10_000;
 
 fn items(value: &Value) -> Result<&[Value], String> {
@@ -46,7 +46,7 @@ pub(super) fn list(args: Given<'_>) -> Got {
     list_of(args.iter().cloned())
 }
 
-/// A map of names and values in turn; a last name without a value has an empty one.
+/// Builds a map from alternating names and values. A trailing name gets an empty value.
 pub(super) fn dict(args: Given<'_>) -> Got {
     flat(args)?;
     let pair = |pair: &[Value]| (pair[0].to_string().into(), pair.get(1).cloned().unwrap_or(Value::text("")));
@@ -57,7 +57,7 @@ pub(super) fn split(args: Given<'_>) -> Got {
     list_of(pieces(text(&args[0]), text(&args[1])).map(Value::text))
 }
 
-/// The pieces as members `_0`, `_1` and so on; the last of `most` has all the rest.
+/// Splits into a map with keys `_0`, `_1` and so on. There are at most `most` pieces; the last holds the remainder.
 pub(super) fn split_map(separator: &Value, whole: &Value, most: usize) -> Got {
     let (separator, mut whole) = (text(separator), text(whole));
     let mut members = Vec::new();
@@ -102,7 +102,7 @@ pub(super) fn sorted(args: Given<'_>) -> Got {
     list_of(texts.iter().map(|text| Value::text(text)))
 }
 
-/// The first or last item; of an empty list nothing.
+/// The first or last item, or nil for an empty list.
 pub(super) fn end(list: &Value, first: bool) -> Got {
     let items = items(list)?;
     Ok(if first { items.first() } else { items.last() }.cloned().unwrap_or(Value::Nil))
@@ -119,7 +119,7 @@ pub(super) fn reversed(args: Given<'_>) -> Got {
     list_of(items(&args[0])?.iter().rev().cloned())
 }
 
-/// The first of items that read the same.
+/// Removes duplicates, keeping the first of each.
 pub(super) fn unique(args: Given<'_>) -> Got {
     let mut seen = HashSet::new();
     list_of(items(&args[0])?.iter().filter(|item| seen.insert(key(item))).cloned())
@@ -131,30 +131,30 @@ pub(super) fn has(args: Given<'_>) -> Got {
     Ok(Value::Bool(items.iter().any(|item| key(item) == wanted)))
 }
 
-/// The items of the first argument that are none of the others.
+/// The items of the first argument that equal none of the other arguments.
 pub(super) fn without(args: Given<'_>) -> Got {
     let gone: HashSet<_> = args[1..].iter().map(key).collect();
     list_of(items(&args[0])?.iter().filter(|item| !gone.contains(&key(item))).cloned())
 }
 
-/// What values of one type are equal by.
+/// A key for comparing values: type and text.
 fn key(value: &Value) -> (&'static str, String) {
     (value.type_name(), value.to_string())
 }
 
-/// The numbers from 0 to below one, or down to above it.
+/// Counts up or down from 0 to the argument, exclusive.
 pub(super) fn until(args: Given<'_>) -> Got {
     let end = int(&args[0]);
     list_of((0..end.saturating_abs()).map(|at| Value::Int(at * end.signum())))
 }
 
-/// The first matches, or with a negative number all.
+/// The first n matches, or all if n is negative.
 pub(super) fn regex_find_all(regex: &Regex, args: Given<'_>) -> Got {
     let most = usize::try_from(int(&args[1])).unwrap_or(usize::MAX);
     list_of(regex::matches_in(regex, text(&args[0])).take(most).map(|found| Value::text(&String::from_utf8_lossy(found.as_bytes()))))
 }
 
-/// What stands between matches: all, or at most so many pieces.
+/// Splits at matches into at most n pieces, or without limit if n is negative.
 pub(super) fn regex_split(regex: &Regex, args: Given<'_>) -> Got {
     let (whole, most) = (text(&args[0]), usize::try_from(int(&args[1])).unwrap_or(usize::MAX));
     let end = whole.len()..whole.len();
@@ -177,7 +177,7 @@ pub(super) enum Json {
     /// `<`, `>` and `&` as `\u003c` and so on.
     Escaped,
     Raw,
-    /// As escaped, on several lines.
+    /// Like `Escaped`, on several lines.
     Pretty,
 }
 

@@ -1,4 +1,4 @@
-//! Functions over texts that only templates of an agent have.
+//! Agent-only string functions for templates.
 
 use super::functions::text;
 use super::numbers::int;
@@ -63,7 +63,7 @@ pub(super) fn initials(args: Given<'_>) -> Got {
     Ok(Value::text(&text(&args[0]).split_whitespace().filter_map(|word| word.chars().next()).collect::<String>()))
 }
 
-/// The words of a text, as blanks, signs and capital letters part them.
+/// Splits into words at whitespace, punctuation and capital letters.
 fn words(text: &str) -> Vec<String> {
     let chars: Vec<char> = text.chars().collect();
     let mut words = vec![String::new()];
@@ -83,7 +83,7 @@ fn words(text: &str) -> Vec<String> {
     words
 }
 
-/// The words in lower case, joined by a sign.
+/// The lowercased words, joined by `sign`.
 pub(super) fn joined_words(text: &str, sign: char) -> Value {
     Value::text(&words(text).join(&sign.to_string()).to_lowercase())
 }
@@ -99,7 +99,7 @@ pub(super) fn camel_case(args: Given<'_>) -> Got {
     Ok(Value::text(&out))
 }
 
-/// Cut to a number of characters, of which the last three are points.
+/// Truncates to a number of characters, including a trailing `...`.
 pub(super) fn abbreviated(args: Given<'_>) -> Got {
     let (width, whole) = (usize::try_from(int(&args[0])).unwrap_or(0), text(&args[1]));
     if width < 4 || whole.chars().count() <= width {
@@ -108,7 +108,7 @@ pub(super) fn abbreviated(args: Given<'_>) -> Got {
     Ok(Value::text(&(whole.chars().take(width - 3).collect::<String>() + "...")))
 }
 
-/// Broken between words into lines of at most a number of characters; longer words have lines of their own.
+/// Word-wraps to a number of characters. Longer words get their own line.
 pub(super) fn wrapped(args: Given<'_>) -> Got {
     let width = usize::try_from(int(&args[0])).unwrap_or(0).max(1);
     let (mut out, mut len) = (String::new(), 0);
@@ -130,7 +130,7 @@ pub(super) fn quote_meta(args: Given<'_>) -> Got {
     Ok(Value::text(&text(&args[0]).chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect::<String>()))
 }
 
-/// Each value in quotes, parted by blanks; double quotes escape what is in them.
+/// Quotes each value and joins them with spaces. Double quotes also escape the contents.
 pub(super) fn quoted(args: Given<'_>, quote: char) -> Got {
     let mut out = String::new();
     for value in args.iter().filter(|value| !matches!(value, Value::Nil)) {
@@ -144,7 +144,7 @@ pub(super) fn quoted(args: Given<'_>, quote: char) -> Got {
     Ok(Value::text(&out))
 }
 
-/// All values, parted by blanks.
+/// Joins the values with spaces.
 pub(super) fn cat(args: Given<'_>) -> Got {
     let texts: Vec<String> = args.iter().filter(|value| !matches!(value, Value::Nil)).map(ToString::to_string).collect();
     let joined = texts.join(" ");
@@ -156,7 +156,7 @@ pub(super) fn regex_match(regex: &Regex, args: Given<'_>) -> Got {
     Ok(Value::Bool(regex.is_match(text(&args[0]).as_bytes())))
 }
 
-/// The first match, empty where is none.
+/// The first match, or an empty string.
 pub(super) fn regex_find(regex: &Regex, args: Given<'_>) -> Got {
     let found = regex.find(text(&args[0]).as_bytes());
     Ok(Value::text(&String::from_utf8_lossy(found.map_or(b"", |found| found.as_bytes()))))

@@ -1,4 +1,4 @@
-//! The functions that templates of alerts have beside those of LogQL, as in Prometheus.
+//! Extra functions for alert templates, as in Prometheus.
 
 use super::functions::text;
 use super::signature::{Kind, Pure, Run, Signature};
@@ -89,7 +89,7 @@ fn short(value: f64) -> String {
     format!("{}e{sign}{:02}", trimmed(digits), exponent.abs())
 }
 
-/// A number between 1 and `base` with the prefix that makes it so.
+/// Scales a number to between 1 and `base` and returns it with its unit prefix.
 fn scaled(mut value: f64, base: f64, prefixes: &[&'static str]) -> (f64, &'static str) {
     let mut last = "";
     for prefix in prefixes {
@@ -173,7 +173,7 @@ fn host(text: &str) -> &str {
     }
 }
 
-/// The first name of a host, with its port; addresses as they are.
+/// Strips the domain from a host name, keeping the port. IP addresses are unchanged.
 fn without_domain(text: &str) -> String {
     let name = host(text);
     if name.parse::<std::net::IpAddr>().is_ok() {

@@ -1,4 +1,4 @@
-//! What a template uses, and that its blocks close.
+//! Static checks: what a template refers to, and whether its blocks are balanced.
 
 use super::Dialect;
 use super::source::string_len;
@@ -18,7 +18,7 @@ pub(super) struct Names {
     pub(super) sees_clock: bool,
     /// Functions that do not exist, with their lines.
     pub(super) unknown: Vec<(usize, String)>,
-    /// Regular expressions that are written out.
+    /// Regular expressions given as literals.
     pub(super) patterns: Vec<String>,
     /// Printing functions and their numbers of arguments.
     pub(super) printed: Vec<(String, usize)>,
@@ -106,9 +106,9 @@ pub(super) fn is_field(pipe: &PipeNode) -> bool {
 /// How deep blocks and parentheses of a template may nest.
 const NEST_MAX: usize = 100;
 
-/// Refuses what nests so deeply that reading it would take too much of the stack. The error is the line and what is wrong.
+/// Rejects nesting that would use too much stack to parse. The error has the line and a message.
 pub(super) fn nests_little(source: &str) -> Result<(), (usize, String)> {
-    // Depths at which open blocks began; an `else if` is a block in the one before it.
+    // The starting depth of each open block. An `else if` nests inside the previous block.
     let (mut depth, mut open) = (0, Vec::new());
     each_action(source, |at, action| {
         match word(action) {
@@ -142,8 +142,7 @@ fn parentheses(action: &str) -> usize {
     deepest
 }
 
-/// Refuses a block that does not end, and an end or else outside of one: the library's parser takes them.
-/// The error is the line and what is wrong.
+/// Rejects unclosed blocks and stray `end` or `else`, which the library's parser accepts. The error has the line and a message.
 pub(super) fn blocks_close(source: &str) -> Result<(), (usize, String)> {
     let mut open = 0usize;
     each_action(source, |at, action| {
@@ -167,7 +166,7 @@ fn word(action: &str) -> &str {
     &action[..action.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(action.len())]
 }
 
-/// Calls `visit` with the place and text of each action; comments are none.
+/// Calls `visit` with the offset and text of each action, skipping comments.
 fn each_action<E>(source: &str, mut visit: impl FnMut(usize, &str) -> Result<(), E>) -> Result<(), E> {
     let mut at = 0;
     while let Some(start) = source[at..].find("{{").map(|found| at + found + 2) {

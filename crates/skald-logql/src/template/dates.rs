@@ -11,13 +11,13 @@ use std::fmt::{self, Display, Formatter};
 pub(super) struct Time(Zoned);
 
 impl Time {
-    /// Nanoseconds since 1970 in UTC; what no calendar reaches is its end.
+    /// A UTC time from Unix nanoseconds, clamped to the supported range.
     pub(super) fn utc(nanos: i128) -> Self {
         let clamped = nanos.clamp(Timestamp::MIN.as_nanosecond(), Timestamp::MAX.as_nanosecond());
         Time(Timestamp::from_nanosecond(clamped).unwrap_or(Timestamp::UNIX_EPOCH).to_zoned(TimeZone::UTC))
     }
 
-    /// What a text that is no time becomes.
+    /// Go's zero time, used when parsing fails.
     fn zero() -> Self {
         Time(civil::date(1, 1, 1).to_zoned(TimeZone::UTC).unwrap_or_else(|_| Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC)))
     }
@@ -39,13 +39,13 @@ impl Time {
         Time(self.0.with_time_zone(layout::zone(zone).unwrap_or(TimeZone::UTC)))
     }
 
-    /// Later by so many nanoseconds; what no calendar reaches is its end.
+    /// Adds nanoseconds, clamping to the supported range.
     pub(super) fn plus(&self, nanos: i64) -> Self {
         let zone = self.0.time_zone().clone();
         Time(Time::utc(self.nanos() + i128::from(nanos)).0.with_time_zone(zone))
     }
 
-    /// The same time of another date: days that a month does not have go on in the next one. What no calendar reaches leaves it as it is.
+    /// Adds years, months and days. Excess days roll over into the next month. If the result is out of range, the time is unchanged.
     pub(super) fn plus_date(&self, years: i64, months: i64, days: i64) -> Self {
         let moved = || {
             let months = years.checked_mul(12)?.checked_add(months)?.checked_add(i64::from(self.0.month()) - 1)?;
@@ -58,7 +58,7 @@ impl Time {
         Time(moved().unwrap_or_else(|| self.0.clone()))
     }
 
-    /// In a layout of Go.
+    /// Formats with a Go layout.
     pub(super) fn format(&self, layout: &str) -> String {
         layout::format(&self.0, layout)
     }
@@ -71,7 +71,7 @@ impl Display for Time {
     }
 }
 
-/// Reads `text` by a layout of Go, in a zone unless it says its offset. What is no such time is the zero time; an unknown zone is UTC.
+/// Parses `text` with a Go layout, in `zone` unless it has an offset. Invalid input gives the zero time; an unknown zone means UTC.
 pub(super) fn parse(layout: &str, text: &str, zone: &str) -> Time {
     let zone = layout::zone(zone).unwrap_or(TimeZone::UTC);
     let read = Layout::new(layout).read(text);

@@ -1,17 +1,17 @@
-/// A decimal number, `digits / 10^scale`. Operations give `None` where they do not fit.
+/// A decimal number, `digits / 10^scale`. Operations return `None` on overflow.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Decimal {
     digits: i128,
     scale: u32,
 }
 
-/// Digits behind the point of a quotient.
+/// Decimal places in a quotient.
 const QUOTIENT_SCALE: u32 = 16;
 
 impl Decimal {
     pub(super) const ZERO: Decimal = Decimal { digits: 0, scale: 0 };
 
-    /// The shortest decimal number that is read as `value`.
+    /// The shortest decimal that round-trips to `value`.
     pub(super) fn from_float(value: f64) -> Option<Self> {
         let text = if value.is_finite() { format!("{value}") } else { return None };
         let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));

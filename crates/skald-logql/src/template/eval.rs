@@ -13,11 +13,11 @@ const DEPTH_MAX: usize = 100;
 /// How many nodes one rendering may run.
 const STEPS_MAX: usize = 100_000;
 
-/// Why running stopped before the end.
+/// Why execution stopped early.
 enum Stop {
     Break,
     Continue,
-    /// The whole text for the user.
+    /// The complete message for the user.
     Failed(String),
 }
 
@@ -101,7 +101,7 @@ impl<'t> Renderer<'t> {
         Ok(())
     }
 
-    /// Runs `inside`; variables that it declares end with it.
+    /// Runs `inside` in a new variable scope.
     fn scoped(&mut self, inside: impl FnOnce(&mut Self) -> Done<()>) -> Done<()> {
         let before = self.vars.len();
         let done = inside(self);
@@ -184,7 +184,7 @@ impl<'t> Renderer<'t> {
         done
     }
 
-    /// The value of a pipeline; variables that it declares get it.
+    /// Evaluates a pipeline and assigns the result to any variable it declares.
     fn pipe(&mut self, pipe: &'t PipeNode, dot: &Value) -> Done<Value> {
         let value = self.commands(pipe, dot)?;
         if let [name] = pipe.decl.as_slice() {
@@ -229,7 +229,7 @@ impl<'t> Renderer<'t> {
         Err(self.failed_expr(first, &format!("can't give argument to non-function {}", source::expr(&self.template.source, first))))
     }
 
-    /// Calls a method of a time, which stands first in `command`.
+    /// Calls the time method named by the first word of `command`.
     fn method(
         &mut self,
         command: &'t CommandNode,
@@ -270,7 +270,7 @@ impl<'t> Renderer<'t> {
         }
     }
 
-    /// Where a chain of fields begins, and the fields; nothing where `expr` is no such chain.
+    /// Splits a field chain into its base value and fields. `None` if `expr` is not a chain.
     fn chain(&mut self, expr: &'t Expr, dot: &Value) -> Done<Option<(Value, &'t [SmolStr])>> {
         Ok(match expr {
             Expr::Field(_, fields) => Some((dot.clone(), fields)),
@@ -287,7 +287,7 @@ impl<'t> Renderer<'t> {
         fields.iter().try_fold(start, |value, field| value.member(field)).map_err(|cause| self.failed_expr(expr, &cause))
     }
 
-    /// Calls a function. `command` is what it stands in, `at` the word that names it.
+    /// Calls a function. `command` is the enclosing command and `at` the function's identifier.
     fn call(
         &mut self,
         name: &'t str,
@@ -353,7 +353,7 @@ impl<'t> Renderer<'t> {
         }
     }
 
-    /// `and` and `or`: the first value that decides, or the last.
+    /// Short-circuits `and` and `or`: returns the first deciding value, or the last.
     fn shortcut(&mut self, stops_at: bool, arguments: &'t [Expr], piped: Option<Value>, dot: &Value) -> Done<Value> {
         let mut last = Value::Nil;
         for argument in arguments {
@@ -365,7 +365,7 @@ impl<'t> Renderer<'t> {
         Ok(piped.unwrap_or(last))
     }
 
-    /// An argument; what is written out must be of the kind.
+    /// Evaluates an argument. Literals must be of type `kind`.
     fn argument(&mut self, kind: Kind, argument: &'t Expr, dot: &Value) -> Done<Value> {
         let fits = match (kind, argument) {
             (Kind::Any, _) => true,
@@ -392,9 +392,9 @@ impl<'t> Renderer<'t> {
     }
 }
 
-/// What a function costs by the texts that it is given.
+/// The cost of a call, based on the size of its string arguments.
 fn cost(name: &str, values: &[Value]) -> usize {
-    // Values that are read from a text take more memory than the text.
+    // Parsed values take more memory than their source text.
     let factor = if name == "fromJson" { 8 } else { 1 };
     factor * values.iter().map(text_len).sum::<usize>()
 }

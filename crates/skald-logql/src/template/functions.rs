@@ -26,12 +26,12 @@ pub(super) fn time(nanos: i64) -> Value {
     Value::Time(Time::utc(i128::from(nanos)))
 }
 
-/// A time, or seconds, in a layout; of anything else the current time.
+/// Formats a time or Unix seconds with a layout. Any other value means the current time.
 pub(super) fn date(args: &[Value], now: i64) -> Result<Value, String> {
     Ok(Value::text(&time_of(&args[1], now).format(text(&args[0]))))
 }
 
-/// A time, or seconds since 1970; of anything else the current time.
+/// Converts a time or Unix seconds. Any other value means the current time.
 pub(super) fn time_of(value: &Value, now: i64) -> Time {
     match value {
         Value::Time(time) => time.clone(),
@@ -48,7 +48,7 @@ pub(super) fn to_date_in_zone(args: &[Value]) -> Result<Value, String> {
     Ok(Value::Time(dates::parse(text(&args[0]), text(&args[2]), text(&args[1]))))
 }
 
-/// A time as a number since 1970.
+/// A Unix timestamp in units of `unit` nanoseconds.
 pub(super) fn epoch(args: &[Value], unit: i128) -> Result<Value, String> {
     let Value::Time(time) = &args[0] else { return Err("not a time".to_owned()) };
     Ok(Value::text(&time.nanos().div_euclid(unit).to_string()))

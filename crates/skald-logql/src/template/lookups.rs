@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 type Got = Result<Value, String>;
 
-/// Answers what the template of an alert looks up. Errors are texts for the user.
+/// Runs the queries of an alert template. Errors are messages for the user.
 pub trait Lookups {
     /// Labels and values of a metric query.
     fn query(&self, query: &str) -> Result<Vec<(BTreeMap<String, String>, f64)>, String>;

@@ -8,7 +8,7 @@ use super::value::{Named, Value};
 
 /// A method of times.
 pub(super) struct Method {
-    /// What its parameters take.
+    /// Parameter types.
     pub(super) takes: &'static [Kind],
     pub(super) run: fn(&Time, &[Value]) -> Value,
 }

@@ -4,7 +4,7 @@ use super::decimal::Decimal;
 use super::value::Value;
 use crate::units::parse_float;
 
-/// As a whole number: texts by their prefix, fractions cut, all else 0.
+/// Converts to an integer. Strings may have a base prefix, fractions are truncated, and non-numeric values are 0.
 pub(super) fn int(value: &Value) -> i64 {
     match value {
         Value::Int(value) => *value,
@@ -38,7 +38,7 @@ fn parse_int(text: &str) -> Option<i64> {
     i64::try_from(if negative { -value } else { value }).ok()
 }
 
-/// As a number; what is none is 0.
+/// Converts to a float. Non-numeric values are 0.
 pub(super) fn float(value: &Value) -> f64 {
     match value {
         Value::Int(value) => *value as f64,
@@ -85,7 +85,7 @@ pub(super) fn divide_decimals(args: &[Value]) -> Result<Value, String> {
     Ok(fold(args, Decimal::divide, |a, b| a / b))
 }
 
-/// Half away from zero, or from another part on.
+/// Rounds away from zero at 0.5, or at the threshold in the third argument.
 pub(super) fn round(args: &[Value]) -> Result<Value, String> {
     let round_on = if let Some(Value::Float(part)) = args.get(2) { *part } else { 0.5 };
     let places = 10f64.powi(int(&args[1]).clamp(-400, 400) as i32);

@@ -7,7 +7,7 @@ use gotmpl::Template;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// Values one after the other, with a blank between two that are no texts.
+/// Concatenates values, with a space between two values if neither is a string.
 pub(super) fn print(values: &[Value]) -> Result<Value, String> {
     let mut text = String::new();
     for (at, value) in values.iter().enumerate() {
@@ -19,7 +19,7 @@ pub(super) fn print(values: &[Value]) -> Result<Value, String> {
     Ok(Value::text(&text))
 }
 
-/// Values with blanks between them, and the end of the line.
+/// Joins values with spaces and appends a newline.
 pub(super) fn println(values: &[Value]) -> Result<Value, String> {
     let texts: Vec<String> = values.iter().map(Value::to_string).collect();
     let text = texts.join(" ") + "\n";
@@ -43,7 +43,7 @@ impl Printers {
     }
 
     pub(super) fn print(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
-        // What is escaped is one text.
+        // The escaping functions take a single string.
         let for_library = if name == "printf" { printf::for_library(arguments) } else { Some(vec![print(arguments)?]) };
         let arguments = for_library.as_deref().unwrap_or(arguments);
         let template = self.0.get(&(name.to_owned(), arguments.len())).ok_or("no such form")?;

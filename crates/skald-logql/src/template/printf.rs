@@ -1,25 +1,24 @@
-//! What `printf` does in Go and not in the library: it fills texts up with zeros, prints months and weekdays as numbers too, and gives `%v` a
-//! precision and exponents.
+//! Go `printf` behaviour that the library lacks: zero-padded strings, months and weekdays as numbers, and precision and exponents for `%v`.
 
 use super::value::Value;
 
 /// Widest field that Go prints.
 const WIDTH_MAX: usize = 1_000_000;
 
-/// A place in a format where a value goes, such as `%-5.2f`.
+/// A format verb, such as `%-5.2f`.
 struct Verb {
     letter: char,
-    /// Whether zeros stand in front of what is too short.
+    /// Whether to pad with zeros.
     zeros: bool,
     width: usize,
-    /// Most characters of a text.
+    /// Maximum number of characters of a string.
     precision: usize,
     /// Bytes in the format.
     len: usize,
 }
 
 impl Verb {
-    /// Reads the one that `text` begins with. `None` where its width or place stands elsewhere.
+    /// Parses the verb at the start of `text`. `None` if it uses `*` or an argument index.
     fn read(text: &str) -> Option<Self> {
         let after = text[1..].trim_start_matches(['+', '-', '#', ' ', '0']);
         let flags = &text[1..text.len() - after.len()];
@@ -33,7 +32,7 @@ impl Verb {
         Some(Verb { letter, zeros: flags.contains('0') && !flags.contains('-'), width, precision, len })
     }
 
-    /// What the library prints `value` with, which may have to become another for it. Its own `%v` knows neither precision nor exponents.
+    /// Picks the library's verb for `value`, converting the value if needed. The library's `%v` supports neither precision nor exponents.
     fn letter_for(&self, value: &mut Value) -> char {
         match (self.letter, &*value) {
             ('v', Value::Bool(_)) => 't',
@@ -59,14 +58,14 @@ impl Verb {
     }
 }
 
-/// A number that no digit makes 0, and what follows it; `None` where it is too large.
+/// Parses a leading number, 0 if there are no digits, and returns the remaining input. `None` if it is too large.
 fn number(text: &str) -> Option<(usize, &str)> {
     let (digits, after) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
     let number = if digits.is_empty() { 0 } else { digits.parse().ok()? };
     (number <= WIDTH_MAX).then_some((number, after))
 }
 
-/// A format and its values so that the library prints what Go does. `None` where they can stay.
+/// Rewrites a format and its values so that the library's output matches Go's. `None` to leave them unchanged.
 pub(super) fn for_library(arguments: &[Value]) -> Option<Vec<Value>> {
     let (Value::Text(format), values) = arguments.split_first()? else { return None };
     let (mut rest, mut written, mut values) = (&**format, String::with_capacity(format.len()), values.to_vec());

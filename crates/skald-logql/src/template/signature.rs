@@ -6,7 +6,7 @@ use regex::bytes::Regex;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// What a parameter takes.
+/// A parameter type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Any,
@@ -17,7 +17,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// As errors about what is written out call it.
+    /// The name used in errors about literals.
     pub(super) fn word(self) -> &'static str {
         match self {
             Kind::Int => "integer",
@@ -44,7 +44,7 @@ pub(super) type Pure = fn(&[Value]) -> Result<Value, String>;
 #[derive(Clone, Copy)]
 pub(super) enum Run {
     Pure(Pure),
-    /// With the compiled first argument, and the others.
+    /// Takes the first argument as a compiled regex.
     Pattern(fn(&Regex, &[Value]) -> Result<Value, String>),
     /// `and`, `or`.
     Shortcut {
@@ -54,20 +54,20 @@ pub(super) enum Run {
     Print,
     Line,
     Timestamp,
-    /// With the current time behind the arguments.
+    /// Also takes the current time.
     Clock(fn(&[Value], i64) -> Result<Value, String>),
 }
 
 /// A function's parameters and how it is run.
 pub(super) struct Signature {
     pub(super) fixed: &'static [Kind],
-    /// Of any number of arguments behind the fixed ones.
+    /// The type of the variadic arguments, if any.
     pub(super) rest: Option<Kind>,
     pub(super) run: Run,
 }
 
 impl Signature {
-    /// What the parameter at `place` takes.
+    /// The type of the parameter at index `place`.
     pub(super) fn kind(&self, place: usize) -> Kind {
         self.fixed.get(place).copied().or(self.rest).unwrap_or(Kind::Any)
     }

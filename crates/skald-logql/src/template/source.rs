@@ -61,7 +61,7 @@ fn number_len(text: &str) -> usize {
     text.char_indices().find(|(at, c)| !(c.is_alphanumeric() || matches!(c, '.' | '_') || signed(*at, *c))).map_or(text.len(), |(at, _)| at)
 }
 
-/// Where Go says that an expression stands: a chain of fields at the dot behind its first word.
+/// The offset that Go reports for an expression. For a field chain, this is the dot after the first word.
 pub(super) fn place(source: &str, node: &Expr) -> usize {
     let from = node.pos().offset;
     let behind = |len: usize| from + len;

@@ -1,4 +1,4 @@
-//! Functions over texts.
+//! String functions.
 
 use super::OUTPUT_BYTES_MAX;
 use super::functions::text;
@@ -17,7 +17,7 @@ fn lossy(bytes: &[u8]) -> Value {
     Value::text(&String::from_utf8_lossy(bytes))
 }
 
-/// Refuses to make a text of more bytes than a rendering may have.
+/// Fails if `len` exceeds the output limit.
 pub(super) fn bounded(len: usize) -> Result<(), String> {
     if len > OUTPUT_BYTES_MAX { Err(format!("the text is longer than {OUTPUT_BYTES_MAX} bytes")) } else { Ok(()) }
 }
@@ -49,7 +49,7 @@ pub(super) fn trim_space(args: Given<'_>) -> Got {
     Ok(Value::text(text(&args[0]).trim()))
 }
 
-/// Whether a character is among those of a text, however long it is.
+/// A predicate for the characters in `set` that stays fast for long sets.
 fn any_of(set: &Value) -> impl Fn(char) -> bool + Clone {
     let mut chars: Vec<char> = text(set).chars().collect();
     chars.sort_unstable();
@@ -93,7 +93,7 @@ pub(super) fn replace_all(args: Given<'_>) -> Got {
     replaced(text(&args[2]), text(&args[0]), text(&args[1]), -1)
 }
 
-/// The first bytes, or with a negative number the last.
+/// The first n bytes, or the last if n is negative.
 pub(super) fn trunc(args: Given<'_>) -> Got {
     let (count, whole) = (int(&args[0]), text(&args[1]).as_bytes());
     let len = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX).min(whole.len());
@@ -162,7 +162,7 @@ pub(super) fn new_line_indent(args: Given<'_>) -> Got {
     Ok(Value::text(&format!("\n{}", indented(args)?)))
 }
 
-/// Cut, or filled with blanks, to a number of characters; `right` keeps and moves the text to the end.
+/// Truncates or pads with spaces to a number of characters. `right` aligns right and keeps the end.
 fn aligned(args: Given<'_>, right: bool) -> Got {
     let (Ok(width), whole) = (usize::try_from(int(&args[0])), text(&args[1])) else { return Ok(args[1].clone()) };
     let len = whole.chars().count();
@@ -215,7 +215,7 @@ pub(super) fn base64_encode(args: Given<'_>) -> Got {
     Ok(Value::text(&STANDARD.encode(text(&args[0]))))
 }
 
-/// What does not decode gives the text of the error.
+/// Returns the error message as the result if decoding fails.
 pub(super) fn base64_decode(args: Given<'_>) -> Got {
     let encoded = text(&args[0]);
     let missing = if matches!(encoded.len() % 4, 2 | 3) { 4 - encoded.len() % 4 } else { 0 };

@@ -20,7 +20,7 @@ pub(super) enum Value {
     Map(Rc<Map>),
 }
 
-/// A number with a name, as months and weekdays are.
+/// A number with a name, such as a month or weekday.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Named {
     pub(super) type_name: &'static str,
@@ -31,7 +31,7 @@ pub(super) struct Named {
 #[derive(Debug)]
 pub(super) struct Map {
     pub(super) members: BTreeMap<Arc<str>, Value>,
-    /// Whether it is the labels: texts, and what is missing is empty.
+    /// Whether this is a label map, where values are strings and missing keys read as empty.
     pub(super) labels: bool,
 }
 
@@ -64,7 +64,7 @@ impl Value {
         }
     }
 
-    /// Whether `if` and `with` take it.
+    /// Truthiness for `if` and `with`.
     pub(super) fn is_true(&self) -> bool {
         match self {
             Value::Nil => false,
@@ -95,7 +95,7 @@ impl Value {
         }
     }
 
-    /// The member `name`. The error is its text.
+    /// The member `name`, or an error message.
     pub(super) fn member(&self, name: &str) -> Result<Value, String> {
         match self {
             Value::Map(map) => Ok(match map.members.get(name) {

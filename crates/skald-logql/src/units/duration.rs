@@ -6,7 +6,7 @@ use std::time::Duration;
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 /// The largest duration that Go holds, in nanoseconds.
 const MAX_NANOS: u64 = i64::MAX as u64;
-/// Units of a Prometheus duration, largest first, in milliseconds; those with `true` are printed only when nothing remains.
+/// Prometheus duration units in milliseconds, largest first. Those marked `true` are printed only if they divide the duration exactly.
 const UNITS: [(&str, u64, bool); 7] = [
     ("y", 365 * 86_400_000, true),
     ("w", 7 * 86_400_000, true),
@@ -22,7 +22,7 @@ const UNITS: [(&str, u64, bool); 7] = [
 pub enum DurationError {
     #[error("empty duration string")]
     Empty,
-    /// Not numbers and units in turn.
+    /// Not a sequence of numbers with units.
     #[error("not a valid duration string: {}", quoted(.0))]
     Invalid(String),
     /// A unit that does not exist.
@@ -34,7 +34,6 @@ pub enum DurationError {
 }
 
 impl DurationError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Empty | Self::Invalid(_) | Self::UnknownUnit { .. } | Self::OutOfRange => ErrorKind::InvalidInput,
@@ -42,10 +41,10 @@ impl DurationError {
     }
 }
 
-/// Why a text is not a Go duration. Prints as Go's `time.ParseDuration` says it.
+/// An invalid Go duration, with the message of Go's `time.ParseDuration`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GoDurationError {
-    /// Not numbers and units in turn, or too long.
+    /// Not a sequence of numbers with units, or out of range.
     #[error("time: invalid duration {}", byte_quoted(.0))]
     Invalid(String),
     /// A number without a unit.
@@ -57,7 +56,6 @@ pub enum GoDurationError {
 }
 
 impl GoDurationError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Invalid(_) | Self::MissingUnit(_) | Self::UnknownUnit { .. } => ErrorKind::InvalidInput,
@@ -119,7 +117,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     Ok(Duration::from_millis(millis))
 }
 
-/// Prints a Prometheus duration, cut to milliseconds: years and weeks only if nothing remains, else days and less (`36h` is `1d12h`).
+/// Prints a Prometheus duration, truncated to milliseconds. Years and weeks are used only if they divide it exactly; `36h` is `1d12h`.
 pub fn format_duration(duration: Duration) -> String {
     let mut millis = duration.as_millis() as u64;
     if millis == 0 {

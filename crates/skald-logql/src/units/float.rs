@@ -2,19 +2,18 @@ use super::quoted;
 use skald_model::ErrorKind;
 use std::borrow::Cow;
 
-/// Why a text is not a number. Prints as Go's `strconv.ParseFloat` says it.
+/// An invalid number, with the message of Go's `strconv.ParseFloat`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseFloatError {
-    /// Not the shape of a number.
+    /// Invalid syntax.
     #[error("strconv.ParseFloat: parsing {}: invalid syntax", quoted(.0))]
     Syntax(String),
-    /// Larger than 64 bits hold.
+    /// Does not fit in 64 bits.
     #[error("strconv.ParseFloat: parsing {}: value out of range", quoted(.0))]
     Range(String),
 }
 
 impl ParseFloatError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Syntax(_) | Self::Range(_) => ErrorKind::InvalidInput,
@@ -59,7 +58,7 @@ pub fn parse_float(text: &str) -> Result<f64, ParseFloatError> {
     if value.is_infinite() { Err(ParseFloatError::Range(text.to_owned())) } else { Ok(sign * value) }
 }
 
-/// What most values are, without the detour. Digits and power of ten are both exact, so their quotient is rounded correctly.
+/// Fast path for typical values. The digits and the power of ten are both exact, so their quotient is correctly rounded.
 fn short_decimal(bytes: &[u8]) -> Option<f64> {
     if bytes.is_empty() || bytes.len() > 15 {
         return None;
@@ -85,7 +84,7 @@ fn underscores_separate_digits(text: &str) -> bool {
     })
 }
 
-/// What follows `0x`: hex digits with an optional point, then `p` and a decimal exponent. Bits past the 64th are cut.
+/// Parses the part after `0x`: hex digits with an optional point, then `p` and a decimal exponent. Bits past the 64th are dropped.
 fn parse_hex(text: &str) -> Option<f64> {
     let (mantissa, exponent) = text.split_once(['p', 'P'])?;
     let (sign, digits) = match exponent.as_bytes().first() {
@@ -115,7 +114,7 @@ fn parse_hex(text: &str) -> Option<f64> {
     seen_digit.then(|| scale_by_power_of_two(value as f64, exponent.clamp(-2000, 2000) as i32))
 }
 
-/// `value * 2^exponent`, in steps that neither overflow nor vanish early.
+/// `value * 2^exponent`, in steps that avoid premature overflow or underflow.
 fn scale_by_power_of_two(mut value: f64, mut exponent: i32) -> f64 {
     while exponent != 0 && value != 0.0 && value.is_finite() {
         let step = exponent.clamp(-500, 500);

@@ -9,13 +9,12 @@ pub enum ParseSizeError {
     /// A unit that does not exist.
     #[error("unhandled size name: {0}")]
     Unit(String),
-    /// More than 64 bits hold.
+    /// Does not fit in 64 bits.
     #[error("too large: {0}")]
     TooLarge(String),
 }
 
 impl ParseSizeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Number(_) | Self::Unit(_) | Self::TooLarge(_) => ErrorKind::InvalidInput,
@@ -23,8 +22,8 @@ impl ParseSizeError {
     }
 }
 
-/// Reads a size for people: a number (commas allowed), blanks, a unit in any case (`B`, `kB` = 1000, `KiB` = 1024, … `EiB`).
-/// Fractions of a byte are cut.
+/// Parses a human-readable size: a number (commas allowed), optional spaces and a case-insensitive unit (`B`, `kB` = 1000, `KiB` = 1024, …
+/// `EiB`). Fractions of a byte are truncated.
 ///
 /// # Errors
 /// [`ParseSizeError`] for any other text.
@@ -52,7 +51,7 @@ pub fn parse_size(text: &str) -> Result<u64, ParseSizeError> {
     if bytes >= u64::MAX as f64 { Err(ParseSizeError::TooLarge(text.to_owned())) } else { Ok(bytes as u64) }
 }
 
-/// Prints a size with two or three digits and a unit of a thousand, without a blank: `1024` is `1.0kB`, `123456789` is `124MB`.
+/// Prints a size with two or three digits and an SI unit, without a space: `1024` is `1.0kB`, `123456789` is `124MB`.
 pub fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
     if bytes < 10 {

@@ -5,7 +5,7 @@ use super::*;
 use proptest::prelude::*;
 use skald_model::Labels;
 
-/// What a line comes to: its labels and its error.
+/// Parses a line and returns its labels and error.
 fn parsed(line: &[u8], hints: &Hints, buffers: &mut JsonBuffers) -> (String, Result<(), &'static str>) {
     let mut row = RowLabels::default();
     row.begin(&Labels::from_pairs([("app", "web")]).expect("one label"));
@@ -35,7 +35,7 @@ fn value() -> impl Strategy<Value = String> {
     })
 }
 
-/// Lines that share most of their members, now and then spaced otherwise or broken.
+/// Lines that share most of their members, occasionally with different spacing or malformed.
 fn line() -> impl Strategy<Value = Vec<u8>> {
     let key =
         prop_oneof![Just("a"), Just("b"), Just("app"), Just("c d"), Just("1x"), Just(""), Just("\\u0061b"), Just("a_long_key_of_a_member")];

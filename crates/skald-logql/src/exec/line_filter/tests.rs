@@ -115,12 +115,12 @@ fn holds(line: &str, literal: &[u8], fold: bool) -> bool {
     if fold { line.to_lowercase().contains(&literal.to_lowercase()) } else { line.contains(&literal) }
 }
 
-/// The filter as its definition reads, one line and operand at a time.
+/// Reference implementation: one line and operand at a time.
 fn naive(op: LineOp, operands: &[String], line: &str) -> bool {
     let is_regex = matches!(op, LineOp::Regex | LineOp::NotRegex);
     let matches_all = |operand: &&String| operand.is_empty() || (is_regex && simplify(operand) == Some(Simple::Anything));
     let kept: Vec<_> = operands.iter().filter(|operand| !matches_all(operand)).collect();
-    // Branches that match everything are lost, inside an operand too.
+    // Branches that match everything are dropped, even inside an operand.
     let drop_empty =
         |operand: &str| operand.split('|').filter(|branch| !branch.trim_start_matches("(?i)").is_empty()).collect::<Vec<_>>().join("|");
     let one = |operand: &&String| {

@@ -5,7 +5,7 @@ use super::*;
 use proptest::prelude::*;
 use skald_model::Labels;
 
-/// What a line comes to: its labels and its error.
+/// Parses a line and returns its labels and error.
 fn parsed(line: &[u8], options: LogfmtOptions, hints: &Hints, buffers: &mut LogfmtBuffers) -> (String, Result<(), String>) {
     let mut row = RowLabels::default();
     row.begin(&Labels::from_pairs([("app", "web")]).expect("one label"));

@@ -1,7 +1,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// Pieces that queries are made of, put together without sense.
+/// Random sequences of query tokens.
 fn token_soup() -> impl Strategy<Value = String> {
     let pieces = [
         "{",

@@ -249,7 +249,7 @@ fn operators() {
     check("1 +", "parse error at line 1, col 4: syntax error: unexpected $end");
 }
 
-/// Texts of answers to bad requests that clients show.
+/// Error messages that clients display.
 #[test]
 fn texts_that_clients_know() {
     check(r#"{app="a""#, "parse error at line 1, col 9: syntax error: unexpected $end, expecting } or ,");

@@ -1,11 +1,11 @@
-//! Rows are counted by the numbers in the directory of their object: rows, line bytes and rows per level of each run.
+//! Takes counts from an object's directory, which has each run's rows, line bytes and rows per level.
 //!
-//! A run is all rows of one stream in one block. Its numbers do where no stage looks at an entry, the labels of the stream and levels
-//! decide filters and series, and each window holds all of the run or nothing of it.
+//! A run is all rows of one stream in one block. Its counts are enough if no stage reads entries, filters and series depend only on stream
+//! labels and levels, and each window contains all of the run or none of it.
 
 use crate::exec::{Pipeline, Unwrapper};
 
-/// Whether runs can be counted without reading them, as far as the query says.
+/// Whether the query allows counting runs without reading them.
 pub(in crate::plan) fn counts_runs(on: bool, pipeline: &Pipeline, unwrap: Option<&Unwrapper>) -> bool {
     on && unwrap.is_none() && !pipeline.reads_entries()
 }

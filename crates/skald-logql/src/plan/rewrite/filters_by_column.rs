@@ -1,15 +1,15 @@
-//! Label filters in front of all other stages are decided column by column, before lines are searched.
+//! Evaluates leading label filters on columns, before searching lines.
 //!
-//! Such a filter sees stream labels and metadata alone. The answer for each word of a dictionary column is worked out once.
-//! Filters that can mark entries with an error are left to be run row by row, and so is what follows them.
+//! Such a filter sees only stream labels and metadata, and is evaluated once per word of a dictionary column. Filters that can set an error
+//! still run row by row, as do all stages after them.
 
 use crate::exec::{Named, Step};
 
-/// How many stages are filters that columns can decide.
+/// The number of leading steps that can be evaluated on columns.
 pub(super) fn leading(steps: &[Step]) -> usize {
     let decides = |step: &&Step| match step {
         Step::Filter(condition) => condition.is_text_only(),
-        // Clients end their queries with it; there is nothing to drop yet.
+        // Clients append this to their queries. There is no error to drop yet.
         Step::Drop(items) => items.iter().all(Named::is_of_error),
         _ => false,
     };

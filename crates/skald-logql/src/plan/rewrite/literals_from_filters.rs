@@ -1,38 +1,38 @@
-//! A label filter behind a parser asks for lines that hold its value.
+//! Derives a line filter from a label filter that follows a parser.
 //!
-//! In `{…} | json | trace="4bf92f35"` a line from which the parser takes this value holds `4bf92f35`, or says it with escapes. So lines are
-//! searched before they are parsed, and blocks that cannot hold it are skipped.
+//! In `{…} | json | trace="4bf92f35"`, a matching line must contain `4bf92f35`, possibly escaped. So lines are searched before they are
+//! parsed, and blocks that cannot contain the value are skipped.
 //!
-//! What makes it exact:
-//! - `regexp` and `pattern` take values from the line as they stand. `json` and `logfmt` resolve escapes: there text is cut into pieces at every character that can be written
-//!   shorter than by `\uXXXX` (as `\/`, `\"`, `\n`), at blanks, which may stand for bytes that are no text, and at what is not ASCII.
-//!   A character of a piece stands in the line itself, or as `\u00XX`: the line holds the piece, or what stands before its first escaped
-//!   character, and the escape.
-//! - Metadata and stream labels come before parsed labels of the same name. Rows of a stream with such a label, and rows beside a metadata column of
-//!   that name, are not searched; blocks with such rows are not skipped.
-//! - An entry that the filter drops shows no error, so it may be dropped before a parser could mark it.
+//! Why this is exact:
+//! - `regexp` and `pattern` copy values verbatim. `json` and `logfmt` unescape, so for them the value is split into pieces at characters
+//!   with a short escape (such as `\/`, `\"`, `\n`), at spaces, which may replace invalid bytes, and at non-ASCII characters. Each
+//!   character of a piece appears either literally or as `\u00XX`, so the line contains either the piece, or a prefix of it followed by the
+//!   escape of the next character.
+//! - Metadata and stream labels take precedence over parsed labels. Rows with a stream label or metadata column of that name are not
+//!   searched, and their blocks are not skipped.
+//! - A dropped entry reports no error, so it is safe to drop it before a parser could set one.
 
 use crate::ast::{LineFilter, LineOp, LineOperand};
 use crate::exec::{Condition, ImpliedFilter, LineMatcher, Probe, Step, is_plain_name};
 use std::collections::HashSet;
 
-/// Begins every escape of an ASCII character that has no shorter one.
+/// The prefix of every `\u` escape of an ASCII character.
 const ASCII_ESCAPE: &str = "\\u00";
-/// Shorter pieces stand in nearly every line.
+/// Shorter pieces match nearly every line.
 const PIECE_LEN_MIN: usize = 2;
-/// How much of a piece is looked for in blocks. Each character of it is looked for as an escape, too.
+/// Maximum length of a piece in a block probe. Each character adds an escaped variant.
 const PIECE_LEN_MAX: usize = 32;
 
-/// How values stand in lines.
+/// How values are encoded in lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Source {
     /// Whether a parser that resolves escapes may have read them.
     escapes: bool,
-    /// Whether a value with escapes stands behind a quote.
+    /// Whether a value with escapes always follows a quote.
     quoted: bool,
 }
 
-/// The line filters, and the questions to blocks, that label filters behind parsers imply.
+/// The line filters and block probes implied by label filters after parsers.
 pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     let (mut filters, mut probes) = (Vec::new(), Vec::new());
     let (mut source, mut written) = (None::<Source>, HashSet::<String>::new());
@@ -57,9 +57,9 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
             Step::LabelFormat(format) => format.each_name(&mut |name| {
                 written.insert(name.to_owned());
             }),
-            // A label that is gone has no value, so a filter that wants one drops the entry.
+            // A dropped label has no value, so a filter that requires one rejects the entry.
             Step::Drop(_) | Step::Keep(_) | Step::Line(_) => {}
-            // Later parsers read another line.
+            // Later parsers read a different line.
             Step::Unpack | Step::Decolorize | Step::LineFormat(_) => break,
         }
     }
@@ -67,7 +67,7 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     (filters, probes)
 }
 
-/// What the line or the metadata of an entry that passes holds.
+/// What a matching entry's line or metadata must contain.
 fn probe(condition: &Condition, source: Source) -> Probe {
     match condition {
         Condition::And(a, b) => Probe::all([probe(a, source), probe(b, source)]),
@@ -98,7 +98,7 @@ fn contains(text: &str) -> Probe {
     Probe::Contains { literal: text.as_bytes().to_vec(), ignore_case: false }
 }
 
-/// How a line can hold an ASCII text, some characters of which are escaped: by the first of these.
+/// Probes for the escaped forms of an ASCII string, one for each position of the first escape.
 fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
     let quote = if behind_quote { "\"" } else { "" };
     let by_first = |(at, c): (usize, char)| {
@@ -110,7 +110,7 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
     text.char_indices().map(by_first).collect()
 }
 
-/// The line filter of a condition, if some text of useful length must be there.
+/// The condition's implied line filter, if it requires a literal of useful length.
 fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     let mut texts = alternatives(condition, source)?;
     if source.escapes {
@@ -124,7 +124,7 @@ fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { names, matcher, text: filter.to_string() })
 }
 
-/// Texts one of which each line holds whose labels pass, but for escapes.
+/// Every matching line contains one of these strings, unless it uses escapes.
 fn alternatives(condition: &Condition, source: Source) -> Option<Vec<String>> {
     match condition {
         Condition::And(a, b) => {
@@ -143,7 +143,7 @@ fn alternatives(condition: &Condition, source: Source) -> Option<Vec<String>> {
     }
 }
 
-/// The parts of a value that stand in the line as they are, but for escapes of single characters.
+/// The parts of a value that appear verbatim in the line, apart from `\u` escapes.
 fn pieces(text: &str, source: Source) -> impl Iterator<Item = &str> {
     let breaks = move |c: char| source.escapes && (!c.is_ascii() || c.is_control() || matches!(c, ' ' | '"' | '\\' | '/' | '\''));
     text.split(breaks).filter(|piece| !piece.is_empty())

@@ -1,8 +1,7 @@
-//! Label filters become matchers where the labels of a stream decide them.
+//! Turns label filters into stream matchers if stream labels decide them.
 //!
-//! A filter sees the label of the stream, if the stream has one of that name and no stage before it writes, drops or renames it.
-//! Parsers never do: they give a label whose name is taken another name. For streams without the label the filter stays what it is: metadata or
-//! a parsed label decides it, entry by entry.
+//! A filter sees the stream's label if there is one and no earlier stage sets, drops or renames it. Parsers never do, because they rename
+//! colliding labels. For streams without the label, the filter still runs per entry, on metadata or a parsed label.
 
 use crate::exec::{Step, StreamTest};
 use std::collections::HashSet;

@@ -1,16 +1,16 @@
-//! Rewrites: what makes a plan cheaper and leaves every answer as it is.
+//! Rewrites: optimisations that never change a result.
 //!
-//! Each has a name, a file and a test that compares answers with and without it. [`Rewrites::NONE`] is the plain plan: it reads all of
-//! every entry of the selected streams, runs the stages row by row, and sums above the leaves. It may fail where the rewritten plan does not,
-//! because it holds more series at a time; where both answer, they answer the same (sums of fractions within their rounding).
+//! Each has a name, a file, and a test that compares results with and without it. [`Rewrites::NONE`] gives the plain plan, which reads
+//! every entry of the selected streams in full, runs the stages row by row, and sums above the leaves. It holds more series at once, so it
+//! may fail when the optimised plan does not. If both succeed, their results are equal up to floating-point rounding.
 //!
-//! Some of what looks like a rewrite is part of the language, because it can be seen in answers. It is no switch and is always done:
-//! - Line filters move in front of the stages around them, up to the next label filter, `line_format`, `unpack` or `decolorize`.
-//! - Parsers are told which labels the query uses, stop once they have them, and are left out where no label is used. So
-//!   `sum(count_over_time({…} | json [1m]))` cannot fail on a line that is no JSON.
-//! - The first plain label filter on a name is asked as soon as a parser writes that name, even if it stands before the parser.
-//! - `line_format` goes where a range aggregation does not look at its line; a template there need not compile.
-//! - Branches of a line filter that match everything are left out of it.
+//! Some transformations look like rewrites but affect results. They are part of the language and always apply:
+//! - Line filters move ahead of other stages, but not past a label filter, `line_format`, `unpack` or `decolorize`.
+//! - Parsers stop once they have the labels that the query uses, and are omitted if it uses none. So
+//!   `sum(count_over_time({…} | json [1m]))` cannot fail on a line that is not JSON.
+//! - The first plain label filter on a name runs as soon as a parser sets that name, even if the filter comes before the parser.
+//! - `line_format` is removed if a range aggregation does not read its output. Its template then need not compile.
+//! - Branches of a line filter that match everything are removed.
 
 mod blocks_from_filters;
 mod counts_from_directory;
@@ -39,27 +39,27 @@ pub(super) use {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Rewrite {
-    /// Reads only the columns that stages and result use, and of lines only what is looked at: nothing, lengths, or all.
+    /// Reads only the columns and line data (none, lengths or bytes) that the stages and the result use.
     NeededColumns,
-    /// Where lines are stored as columns, reads only the fields that stages use, and skips blocks by the bounds of their numbers.
+    /// For columnar lines, reads only the fields that stages use, and skips blocks by their numeric bounds.
     ReducedLines,
-    /// Label filters become matchers where the labels of a stream decide them.
+    /// Turns label filters into stream matchers if stream labels decide them.
     MatchersFromFilters,
-    /// A label filter behind a parser asks for lines that hold its value.
+    /// Derives a line filter from a label filter that follows a parser.
     LiteralsFromFilters,
-    /// Blocks are skipped that cannot hold what filters ask for.
+    /// Skips blocks that cannot match the filters.
     BlocksFromFilters,
-    /// Label filters in front of all other stages are decided column by column, before lines are searched.
+    /// Evaluates leading label filters on columns, before searching lines.
     FiltersByColumn,
-    /// Rows find their series by stream and dictionary word.
+    /// Maps rows to series by stream and dictionary word, if no stage creates labels.
     SeriesByColumn,
-    /// Sums of counts and sums are counted by group in the first place.
+    /// Pushes a `sum` of counts or sums into the leaf, which then groups by the sum's labels instead of all labels.
     SumAtLeaf,
-    /// Only series are made that can be among the largest or smallest.
+    /// For a top-k or bottom-k directly above a leaf, builds only the series that can be in the result.
     TopAtLeaf,
-    /// Rows are counted by the numbers in the directory of their object.
+    /// Takes row counts from object directories.
     CountsFromDirectory,
-    /// A log query without filters reads from the end that it begins at and stops once it has its lines.
+    /// Reads an unfiltered log query incrementally, in query direction, and stops at the limit.
     StopAtLimit,
 }
 
@@ -83,7 +83,7 @@ impl Rewrite {
         Rewrite::StopAtLimit,
     ];
 
-    /// As explanations and logs name it.
+    /// The name used in explain output and logs.
     pub fn name(self) -> &'static str {
         match self {
             Rewrite::NeededColumns => "needed_columns",
@@ -112,26 +112,23 @@ impl Rewrites {
         self.0 & (1 << rewrite as u16) != 0
     }
 
-    /// The same with `rewrite`.
     #[must_use]
     pub fn with(self, rewrite: Rewrite) -> Self {
         Rewrites(self.0 | (1 << rewrite as u16))
     }
 
-    /// The same without `rewrite`.
     #[must_use]
     pub fn without(self, rewrite: Rewrite) -> Self {
         Rewrites(self.0 & !(1 << rewrite as u16))
     }
 
-    /// Those that are on.
+    /// The enabled rewrites.
     pub fn iter(self) -> impl Iterator<Item = Rewrite> {
         Rewrite::ALL.into_iter().filter(move |rewrite| self.has(*rewrite))
     }
 }
 
-/// Puts compiled stages together, with what the rewrites make of them. `texts` are those of the steps, `result` is what the use of their
-/// result needs.
+/// Assembles compiled stages and applies the rewrites. `texts` has each step's LogQL; `result` is what the pipeline's consumer needs.
 pub(super) fn pipeline(
     line_filters: Vec<(LineMatcher, String)>,
     steps: Vec<Step>,

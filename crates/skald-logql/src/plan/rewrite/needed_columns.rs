@@ -1,14 +1,14 @@
-//! Reads only the columns that stages and result use, and of lines only what is looked at.
+//! Reads only the columns and line data (none, lengths or bytes) that the stages and the result use.
 
 use crate::exec::{Columns, Hints, LineMatcher, LineNeed, Needs, Step};
 
-/// What the stages need, beside what the use of their result needs.
+/// Adds the stages' needs to `result`, the needs of the pipeline's consumer.
 pub(super) fn of_stages(line_filters: &[LineMatcher], steps: &[Step], hints: &Hints, result: Needs) -> Needs {
     let mut needs = result;
     if steps.iter().any(Step::reads_line) || !line_filters.is_empty() {
         needs.lines = LineNeed::Bytes;
     }
-    // A parser that finds the name of a metadata column gives its label another name.
+    // A parser renames a label that collides with a metadata column.
     if steps.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_))) {
         hints.required.iter().flatten().for_each(|name| needs.columns.add(name));
     }
@@ -16,7 +16,7 @@ pub(super) fn of_stages(line_filters: &[LineMatcher], steps: &[Step], hints: &Hi
         match step {
             Step::Filter(condition) => condition.each_name(&mut |name| needs.columns.add(name)),
             Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_) => {}
-            // Here the name as it stands in the line decides, which may become any of the labels.
+            // Here collisions depend on the raw key, which could be sanitised to any label.
             Step::Unpack => needs.columns = Columns::All,
             Step::JsonPaths(paths) => paths.iter().for_each(|(name, _)| needs.columns.add(name)),
             Step::LogfmtKeys { keys, .. } => keys.iter().for_each(|(name, _)| needs.columns.add(name)),

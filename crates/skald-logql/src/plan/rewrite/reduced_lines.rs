@@ -1,12 +1,12 @@
-//! Where lines are stored as columns, only the fields that stages use are read.
+//! For columnar lines, reads only the fields that stages use.
 //!
-//! Answers with and without it are compared where there are columns: in `skald-querier`, `evaluate/columnar/tests.rs`.
+//! Its equivalence test needs columnar storage, so it is in `skald-querier`, `evaluate/columnar/tests.rs`.
 
 use crate::exec::{
     Comparison, Condition, FieldParser, FieldUse, Hints, LineMatcher, LineNeed, PathPart, Probe, Reduction, Step, Test, is_plain_name,
 };
 
-/// `result` is what the use of the stages' result needs of lines.
+/// `result` is the line data that the pipeline's consumer needs.
 pub(super) fn reduction(line_filters: &[LineMatcher], steps: &[Step], hints: &Hints, result: LineNeed) -> Reduction {
     if !steps.iter().any(Step::reads_line) {
         let excluded = Probe::any(line_filters.iter().map(|filter| filter.excluded().clone()));
@@ -49,7 +49,7 @@ fn field_use(steps: &[Step], hints: &Hints) -> FieldUse {
     fields
 }
 
-/// The numeric filters right behind the first parser.
+/// The numeric filters directly after the first parser.
 fn comparisons(steps: &[Step]) -> Vec<Comparison> {
     let mut steps = steps.iter().skip_while(|step| matches!(step, Step::Filter(_)));
     let parser = match steps.next() {

@@ -1,8 +1,8 @@
-//! Rows find their series by stream and dictionary word, where no stage makes labels.
+//! Maps rows to series by stream and dictionary word, if no stage creates labels.
 
 use crate::exec::{Pipeline, Unwrapper};
 
-/// Whether stream labels and metadata columns alone say of which series a row is. Whether they do it cheaply is seen batch by batch.
+/// Whether stream labels and metadata columns alone determine a row's series. Whether that is cheap is decided per batch.
 pub(in crate::plan) fn finds_series_by_column(on: bool, pipeline: &Pipeline, unwrap: Option<&Unwrapper>) -> bool {
     on && unwrap.is_none() && pipeline.is_decided_by_column()
 }

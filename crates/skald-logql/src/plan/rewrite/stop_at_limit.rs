@@ -1,10 +1,10 @@
-//! A log query without filters reads from the end that it begins at, piece by piece, and stops once it has its lines.
+//! Reads an unfiltered log query incrementally, in query direction, and stops at the limit.
 //!
-//! With a filter that skips blocks most of what is read is likely to be needed, and reading whole blocks at once is quicker.
+//! With a filter that skips blocks, most of the data read is probably needed, so reading whole blocks is faster.
 
 use crate::exec::Pipeline;
 
-/// Whether blocks are to be read piece by piece.
+/// Whether to read blocks incrementally.
 pub(in crate::plan) fn stops(on: bool, pipeline: &Pipeline) -> bool {
     on && pipeline.block_probe().is_anything()
 }

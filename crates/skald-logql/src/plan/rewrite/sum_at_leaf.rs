@@ -1,22 +1,22 @@
-//! A sum of counts, or of sums, is counted by its own groups in the first place, instead of by all labels and then summed.
+//! Pushes a `sum` of counts or sums into the leaf, which then groups by the sum's labels instead of all labels.
 
 use crate::ast::{Grouping, RangeAggregation, RangeOp};
 use crate::exec::{SeriesKey, sorted_names};
 
-/// How the entries of a range aggregation are grouped, where a `sum` may stand directly above it.
+/// How a range aggregation groups entries, taking into account any `sum` directly above it.
 pub(in crate::plan) struct LeafGrouping {
-    /// What the range aggregation and the sum above it leave of labels; `None` leaves all.
+    /// The labels kept by the range aggregation and the sum; `None` for all.
     ///
-    /// The language has parsers look for these, whoever groups.
+    /// Parser hints use these whether or not the sum is pushed down.
     pub(in crate::plan) wanted: Option<SeriesKey>,
-    /// By what entries are counted.
+    /// The key that the leaf groups by.
     pub(in crate::plan) key: SeriesKey,
-    /// Whether the sum is still to be made of what is counted.
+    /// Whether the sum must still be applied to the leaf's result.
     pub(in crate::plan) sum_above: bool,
 }
 
 impl LeafGrouping {
-    /// Of `range` under a sum: `Some(None)` is the sum over everything. `on` counts by the groups of the sum.
+    /// `sum` is the grouping of the sum above `range`; `Some(None)` is an ungrouped sum. `on` enables the pushdown.
     pub(in crate::plan) fn new(on: bool, range: &RangeAggregation, sum: Option<Option<&Grouping>>) -> Self {
         let wanted = match sum {
             None => range.grouping.as_ref().map(|grouping| grouped(grouping, false)),
@@ -26,7 +26,7 @@ impl LeafGrouping {
         let all = || SeriesKey::Without { names: Vec::new(), drop_empty: false };
         let sum_above = sum.is_some() && !on;
         let mut key = wanted.clone().filter(|_| !sum_above).unwrap_or_else(all);
-        // What was unwrapped is no label of the series, unless it is asked for.
+        // The unwrapped label is removed from the series unless `by` lists it.
         let asked_for = matches!(wanted, Some(SeriesKey::By(_)));
         if let (SeriesKey::Without { names, .. }, Some(unwrap), false) = (&mut key, &range.unwrap, asked_for) {
             names.push(unwrap.label.clone());

@@ -1,4 +1,4 @@
-//! Generated entries and queries, asked with and without rewrites.
+//! Runs generated queries over generated entries, with and without rewrites.
 
 use super::{Rewrite, Rewrites};
 use crate::exec::*;
@@ -70,7 +70,7 @@ fn words(words: &'static [&'static str]) -> impl Strategy<Value = &'static str> 
     prop::sample::select(words)
 }
 
-/// Values as texts, and as they may stand in a JSON or logfmt text in quotes.
+/// Values, each with one way to write it in a quoted JSON or logfmt string.
 const VALUES: &[(&str, &str)] = &[
     ("x1", "x1"),
     ("x1", r"\u00781"),
@@ -127,7 +127,7 @@ fn labels() -> impl Strategy<Value = Labels> {
 
 fn rows() -> impl Strategy<Value = Rows> {
     let entry = (0i64..60, line(), metadata());
-    // Few names at a time: many fast ways are open only where a name is no metadata.
+    // Use few names at a time, because many fast paths apply only if a name is not metadata.
     let names =
         prop::sample::subsequence(vec!["a", "b", "pod", "level", "detected_level", "detected_level", "a-b", "trace", "__error__"], 0..3);
     (prop::collection::vec(entry, 0..10), any::<bool>(), names).prop_map(|(mut entries, sorted, names)| {
@@ -254,7 +254,7 @@ fn scaled(rows: &Rows, by: i64) -> Rows {
     Rows::from_columns(timestamps, rows.line_ends().to_vec(), rows.line_bytes().to_vec(), rows.columns().to_vec()).expect("fits")
 }
 
-/// What a query gives, so that it can be compared.
+/// A query result in comparable form.
 #[derive(Debug, PartialEq)]
 enum Answered {
     Lines(Vec<LogStream>, Vec<LogStream>),
@@ -265,7 +265,7 @@ enum Answered {
 
 fn answer(case: &Case, rewrites: Rewrites) -> Result<Answered, PlanError> {
     let expr = crate::parse(&case.query).unwrap_or_else(|error| panic!("{}: {error}", case.query));
-    // Only an instant has the approximate one.
+    // `approx_topk` works only in instant queries.
     let step = case.params.step.filter(|_| !case.query.starts_with("approx_topk"));
     let params = Params { step, rewrites, ..case.params.clone() };
     Ok(match plan(&expr, &params)? {
@@ -337,7 +337,7 @@ impl Block<'_> {
         Batch { lines, columns: &self.columns, ..self.all }
     }
 
-    /// Its numbers, as a directory has them.
+    /// The counts that a directory would have for this block.
     fn counts(&self) -> Option<RunCounts> {
         let lines = self.all.lines.expect("rows have lines");
         let mut levels = [0; 8];
@@ -403,7 +403,7 @@ pub(super) fn lines_of(stages: &str, lines: &[&str]) -> Vec<String> {
     found.into_iter().map(|(_, line)| String::from_utf8_lossy(&line).into_owned()).collect()
 }
 
-/// Fails where the answers of two plans differ by more than rounding.
+/// Fails if the results of two plans differ by more than rounding.
 fn check(case: &Case, one: Rewrites, other: Rewrites) -> Result<(), TestCaseError> {
     let (one, other) = (answer(case, one), answer(case, other));
     if let (Ok(Answered::Numbers(one)), Ok(Answered::Numbers(other))) = (&one, &other) {
@@ -416,7 +416,7 @@ fn check(case: &Case, one: Rewrites, other: Rewrites) -> Result<(), TestCaseErro
     Ok(())
 }
 
-/// Fails where the answer is another one without `rewrite`, with all others and with none.
+/// Fails if `rewrite` changes the result, either with all other rewrites on or with all off.
 pub(super) fn check_without(case: &Case, rewrite: Rewrite) -> Result<(), TestCaseError> {
     check(case, Rewrites::ALL, Rewrites::ALL.without(rewrite))?;
     check(case, Rewrites::NONE, Rewrites::NONE.with(rewrite))

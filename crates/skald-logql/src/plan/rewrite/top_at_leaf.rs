@@ -1,9 +1,9 @@
-//! Of the series of a leaf only those are made that can be among the largest or smallest, where nothing else is asked for.
+//! For a top-k or bottom-k directly above a leaf, builds only the series that can be in the result.
 
 use crate::ast::{VectorAggregation, VectorOp};
 use crate::exec::Top;
 
-/// How many series decide what an aggregation gives.
+/// The top-k limit to push down, if any.
 pub(in crate::plan) fn top_of(on: bool, vector: &VectorAggregation) -> Option<Top> {
     let chooses = matches!(vector.op, VectorOp::Topk | VectorOp::Bottomk | VectorOp::ApproxTopk);
     (on && chooses && vector.grouping.is_none()).then(|| Top::of(vector.op, vector.parameter))

@@ -1,4 +1,4 @@
-//! Lines, queries and patterns that nobody means well: whatever comes, there is an answer or an error.
+//! Hostile lines, queries and patterns must always produce a result or an error.
 
 use super::log_queries::run;
 use super::*;
@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 const S: &str = "{job=\"web\"}";
 
-/// All labels that stages give a line, and what became of it.
+/// The labels and line that `stages` produce from `line`.
 fn entries(stages: &str, line: &[u8], rewrites: Rewrites) -> Vec<(String, Vec<u8>)> {
     let mut builder = RowsBuilder::default();
     builder.push(Timestamp::from_secs(1), line);
@@ -49,7 +49,7 @@ fn paths_that_go_deep_are_refused_or_followed() {
     assert_eq!(label_of(&format!("| json x=\"a{}\"", ".a".repeat(99)), line.as_bytes(), "x").as_deref(), Some("1"));
 }
 
-/// The deepest trees that are read are also printed, laid out, planned, explained, evaluated and dropped.
+/// The deepest trees that parse can also be printed, laid out, planned, explained, evaluated and dropped.
 #[test]
 fn the_deepest_queries_are_planned() {
     let (metric, filter) = (METRIC_DEPTH_MAX - 1, FILTER_DEPTH_MAX - 1);
@@ -86,7 +86,7 @@ fn patterns_that_explode_are_refused_or_stay_linear() {
     }
 }
 
-/// Pieces that lines are made of, put together without sense.
+/// Random sequences of line fragments.
 fn line_soup() -> impl Strategy<Value = Vec<u8>> {
     let pieces: Vec<&[u8]> = vec![
         b"{",
@@ -152,7 +152,7 @@ const STAGES: [&str; 18] = [
     "| json | drop a, b!=\"\" | a=\"\"",
 ];
 
-/// A JSON object and the labels that its members are.
+/// A random JSON object.
 fn json_object() -> impl Strategy<Value = serde_json::Value> {
     let leaf = prop_oneof![
         "\\PC{0,6}|[\\x00-\\x1f\"\\\\/é\u{fffd}]{0,6}".prop_map(serde_json::Value::from),

@@ -1,10 +1,10 @@
-//! Queries as long as queries may be, of every shape: planning takes a part of a second each, however they are made.
+//! Maximum-length queries of every shape. Each takes under a second to plan.
 
 use super::*;
 use crate::parse::TEXT_BYTES_MAX;
 
 const S: &str = "{job=\"web\"}";
-/// Leaves room for what stands around a long part.
+/// Leaves room for the rest of the query.
 const LONG: usize = TEXT_BYTES_MAX - 1_000;
 
 fn repeated(part: &str) -> String {
@@ -108,7 +108,7 @@ fn patterns_in_templates_that_are_too_large_together_are_refused() {
     let stage = " | line_format `{{regexReplaceAll \".{900}\" .a \"\"}}`";
     check(&format!("{S}{}", stage.repeat(40)));
     check_refused(&format!("{S}{}", repeated(stage)), too_large);
-    // The line decides, so that the stages count.
+    // The result depends on the line, so the stages are not optimised away.
     let leaf = format!("bytes_over_time({S}{}[1m])", stage.repeat(30));
     check(&leaf);
     check_refused(&format!("{leaf} + {leaf}"), too_large);

@@ -108,7 +108,7 @@ fn formats_that_nobody_looks_at_are_left_out() {
     );
 }
 
-/// Interrupts at a number of bytes, or after a number of looks.
+/// Interrupts at a memory limit or after a number of checks.
 struct Limited {
     bytes: usize,
     looks: std::cell::Cell<usize>,

@@ -4,7 +4,7 @@ use super::log_queries::run;
 use super::metric_queries::{data, states, with_errors};
 use super::*;
 
-/// Lines are numbered from 1; a line that a stage changed stands behind an arrow.
+/// Lines are numbered from 1. A changed line is shown after an arrow.
 #[track_caller]
 fn check_lines(query: &str, lines: &[&str], want: &str) {
     let given: Vec<Given<'_>> = lines.iter().enumerate().map(|(i, line)| (i as i64 + 1, *line, &[][..])).collect();
@@ -343,7 +343,7 @@ fn entries_of(stages: &str) -> LogEntries {
     run(&plan, &[with_metadata()], 1)
 }
 
-/// Texts that are read as queries, and refused once their stages are compiled.
+/// Queries that parse but fail when their stages are compiled.
 #[test]
 fn stages_that_do_not_compile() {
     for (stages, stage, cause) in [
@@ -375,7 +375,7 @@ fn stages_that_do_not_compile() {
     }
 }
 
-/// What parsers are told of the rest of the query shows in what is an error.
+/// Parser hints affect which lines cause errors.
 #[test]
 fn parsers_look_for_what_the_query_uses() {
     let streams = vec![(labels(&[("app", "a")]), rows(&[(1010, r#"{"a":"1","b":2"#, &[])]))];
