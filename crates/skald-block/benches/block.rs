@@ -75,7 +75,7 @@ fn encode_streams(streams: impl IntoIterator<Item = (Labels, Rows)>) -> Bytes {
     writer.finish().expect("not empty").bytes
 }
 
-/// Six objects of twenty streams each: rows of one after those of another, alternating, or the same in every two.
+/// Six objects of twenty streams each, with rows that are disjoint in time, interleaved, or duplicated in pairs.
 fn joins(c: &mut Criterion) {
     const STREAMS: u64 = 20;
     let mut group = c.benchmark_group("join of six objects");

@@ -1,4 +1,4 @@
-//! Measures what a corpus of push bodies takes as data objects: size by part, and processor time by step.
+//! Encodes a corpus of push bodies as data objects and reports size per part and CPU time per step.
 //!
 //! `cargo run --release -p skald-block --example corpus -- <file> [generation MiB] [zstd level]`. The file is a sequence of
 //! `{u32 length, u32 entries, u64 raw bytes, snappy-compressed push request}`, numbers little-endian.
@@ -51,10 +51,10 @@ struct Pair {
     value: String,
 }
 
-/// Metadata values that are looked for and are nowhere.
+/// Number of absent metadata values to probe for.
 const ABSENT_VALUES: u128 = 2000;
 
-/// Processor time of this thread so far, as Linux tells it; zero elsewhere.
+/// This thread's CPU time on Linux; zero elsewhere.
 fn cpu_time() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     Duration::from_nanos(text.split(' ').next().and_then(|nanos| nanos.parse().ok()).unwrap_or(0))
@@ -212,7 +212,7 @@ fn read_back(totals: &Totals) -> Result<(), Box<dyn Error>> {
     probe_pairs(totals)
 }
 
-/// Looks for metadata values that are nowhere.
+/// Probes for absent metadata values.
 fn probe_pairs(totals: &Totals) -> Result<(), Box<dyn Error>> {
     let names: BTreeSet<&str> = totals
         .objects
@@ -229,7 +229,7 @@ fn probe_pairs(totals: &Totals) -> Result<(), Box<dyn Error>> {
             let query = FilterQuery::MetadataEquals { name: name.to_owned(), value: value.into_bytes() };
             for (footer, object) in &totals.objects {
                 let (found, pages) = matching(footer, object, &query)?;
-                // Whoever asks leaves out blocks without the column.
+                // Queries skip blocks without the column.
                 let having: Vec<u32> =
                     footer.blocks.iter().filter(|block| block.columns_named(name).next().is_some()).map(|block| block.number).collect();
                 passed += having.iter().filter(|block| found.contains(**block)).count();
@@ -246,7 +246,7 @@ fn probe_pairs(totals: &Totals) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The blocks that pass, and how many pages it took to know.
+/// The matching blocks and the number of pages read.
 fn matching(footer: &Footer, object: &bytes::Bytes, query: &FilterQuery) -> Result<(BlockSet, usize), Box<dyn Error>> {
     let filters = footer.filters.as_ref().map_err(Clone::clone)?;
     let slice = |range: std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);

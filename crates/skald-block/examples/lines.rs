@@ -8,7 +8,7 @@ use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, 
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-/// Each frame is decoded so often, and the fastest time counts.
+/// Each frame is decoded this many times, and the fastest counts.
 const RUNS: usize = 5;
 
 #[derive(Default)]

@@ -10,15 +10,15 @@ use crate::{BLOCK_ROWS_MAX, EncodeError, Part};
 use skald_model::{Column, ColumnsBuilder, Level, PresentColumns, Rows, Timestamp};
 use std::ops::Range;
 
-/// Metadata bytes of a block, unless one row alone has more.
+/// Maximum metadata bytes per block. A single row may exceed it.
 const BLOCK_METADATA_BYTES: usize = 4 << 20;
 
-/// What the metadata of rows weigh, worked out once for all that is cut from them.
+/// Per-row metadata sizes, computed once for all pieces cut from the rows.
 pub(crate) struct RowWeights {
     /// Bytes of each row's values; empty without metadata.
     metadata_bytes: Vec<u32>,
     present: PresentColumns,
-    /// By column the number of the piece that last had a value in it.
+    /// For each column, the last piece that had a value in it.
     seen: Vec<u32>,
     pieces: u32,
 }
@@ -41,13 +41,13 @@ impl RowWeights {
     }
 }
 
-/// A stretch of rows that fits into one block, and what it weighs.
+/// A range of rows that fits into one block, with its size.
 #[derive(Debug, Clone)]
 pub(crate) struct Piece {
     pub(crate) rows: Range<usize>,
     line_bytes: usize,
     metadata_bytes: usize,
-    /// Places of the columns that may have a value in it.
+    /// Indices of the columns that may have a value in these rows.
     columns: Vec<u32>,
 }
 
@@ -71,8 +71,8 @@ impl BlockBuilder {
         self.lines.len()
     }
 
-    /// The first rows of `span` that still fit, up to `block_bytes` of lines.
-    /// Empty when the block is full; into an empty block at least one row fits.
+    /// The longest prefix of `span` that fits, up to `block_bytes` of lines. Empty if the block is full. An empty block always accepts one
+    /// row.
     pub(crate) fn cut_piece(&self, rows: &Rows, weights: &mut RowWeights, span: Range<usize>, block_bytes: usize) -> Piece {
         weights.pieces += 1;
         let piece = weights.pieces;
@@ -100,7 +100,7 @@ impl BlockBuilder {
         Piece { rows: start..end, line_bytes, metadata_bytes, columns }
     }
 
-    /// Appends rows of the stream that the block ends with, or of one that comes after it.
+    /// Appends rows of the block's last stream or of a later one.
     pub(crate) fn append(&mut self, stream: u32, rows: &Rows, piece: &Piece) {
         let span = &piece.rows;
         let first_row = self.timestamps.len();
@@ -135,7 +135,7 @@ impl BlockBuilder {
         });
     }
 
-    /// Rows of one stream are one run, in however many pieces they came.
+    /// Adds a run, merging it with the previous one if they have the same stream.
     fn add_run(&mut self, run: Run) {
         match self.runs.last_mut().filter(|last| last.stream == run.stream) {
             Some(last) => {
@@ -150,7 +150,7 @@ impl BlockBuilder {
         }
     }
 
-    /// Writes the block to the end of `out` and its grams to `filters`; the builder is empty then.
+    /// Appends the block and its filter grams to `sink`, leaving the builder empty.
     pub(crate) fn write(&mut self, number: u32, frame_bytes: usize, sink: &mut Sink<'_>) -> Result<BlockEntry, EncodeError> {
         let block = std::mem::take(self);
         let rows = block.timestamps.len();
@@ -180,7 +180,7 @@ impl BlockBuilder {
         let line_bytes = block.lines.len() as u32;
         let entry =
             BlockEntry { number, rows: rows as u32, line_bytes, runs: block.runs, timestamps, line_lengths, frames, columns, ranges };
-        // Room for lines is kept for the next block.
+        // Reuse the line buffer for the next block.
         self.lines = block.lines;
         self.lines.clear();
         Ok(entry)
@@ -200,13 +200,13 @@ impl Sink<'_> {
         self.packer.append(self.out, raw, part, what)
     }
 
-    /// Cuts lines into about equal frames of up to `frame_bytes`; a longer line has one of its own.
+    /// Splits lines into roughly equal frames of about `frame_bytes` at most. A line is never split.
     fn append_frames(&mut self, lines: &[u8], ends: &[u32], block: u32, frame_bytes: usize) -> Result<Vec<FrameEntry>, EncodeError> {
         let count = lines.len().div_ceil(frame_bytes).max(1);
         let target = lines.len().div_ceil(count);
         let (mut frames, mut first_row, mut line_start): (Vec<FrameEntry>, usize, usize) = (Vec::new(), 0, 0);
         while first_row < ends.len() {
-            // The row that reaches the target ends the frame; what is left at the end of a block goes to its last frame.
+            // The row that reaches the target ends the frame. The last frame takes the remainder.
             let reach = if frames.len() + 1 == count { lines.len() } else { line_start + target };
             let rows = ends[first_row..].partition_point(|end| (*end as usize) < reach) + 1;
             let rows = if reach == lines.len() { ends.len() - first_row } else { rows.min(ends.len() - first_row) };
@@ -226,7 +226,7 @@ fn lengths(ends: &[u32]) -> Vec<u64> {
     ends.iter().map(|end| u64::from(end - std::mem::replace(&mut last, *end))).collect()
 }
 
-/// Steps from row to row, 0 for the first of a run, all divided by what divides them all.
+/// Encodes the deltas between rows, divided by their greatest common divisor. The first row of a run has delta 0.
 fn put_timestamps(out: &mut Vec<u8>, runs: &[Run], timestamps: &[i64]) {
     let mut steps = Vec::with_capacity(timestamps.len());
     for run in runs {
@@ -252,14 +252,14 @@ fn divisor(mut one: u64, mut two: u64) -> u64 {
     one
 }
 
-/// Values in a stretch of a column, and the bytes of these and of its name for each.
+/// The number of values in a range of a column, and their size, counting the name once per value.
 fn weigh_column(column: &Column, span: &Range<usize>) -> (u32, u64) {
     let (values, bytes) =
         column.present(span.clone()).fold((0u32, 0), |(values, bytes), (_, value)| (values + 1, bytes + value.len() as u64));
     (values, bytes + u64::from(values) * column.name().len() as u64)
 }
 
-/// Derived values in a stretch of rows, and bytes of pushed ones and their names.
+/// The number of derived values in a range of rows, and the size of the pushed values and their names.
 pub(crate) fn weigh_metadata(rows: &Rows, span: &Range<usize>) -> (u32, u64) {
     rows.columns().iter().fold((0, 0), |(derived, pushed), column| {
         let (values, bytes) = weigh_column(column, span);

@@ -47,7 +47,7 @@ fn encode_values(column: &Column, out: &mut Vec<u8>, encoding: u8, len: impl Fn(
     column.present(0..column.len()).for_each(|(_, value)| put(out, value));
 }
 
-/// Whether few enough values are distinct that numbers pay.
+/// Dictionary-encodes the column. Returns false if it has too many distinct values.
 fn encode_dictionary(column: &Column, out: &mut Vec<u8>) -> bool {
     let words_max = (column.len() / 4).clamp(16, WORDS_MAX);
     let mut words = Words::default();
@@ -96,7 +96,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Whether an encoded column has the bytes that `value` would be stored as.
+/// Whether an encoded column contains the stored form of `value`.
 pub(crate) fn may_hold(encoded: &[u8], value: &[u8]) -> bool {
     let mut stored = Vec::new();
     match encoded.first() {
@@ -109,7 +109,7 @@ pub(crate) fn may_hold(encoded: &[u8], value: &[u8]) -> bool {
     memchr::memmem::find(encoded, &stored).is_some()
 }
 
-/// Decodes what [`encode`] made of a column of `rows` rows.
+/// Decodes a column of `rows` rows written by [`encode`].
 pub(crate) fn decode(mut reader: Reader<'_>, rows: usize, name: Arc<str>, derived: bool) -> Result<Column, FormatError> {
     let column = match reader.u8()? {
         DICTIONARY => decode_dictionary(&mut reader, rows, name, derived)?,
@@ -149,7 +149,7 @@ fn decode_dictionary(reader: &mut Reader<'_>, rows: usize, name: Arc<str>, deriv
     Ok(Column::dictionary_of(name, derived, ids, ends, bytes))
 }
 
-/// Ends of values from their stored lengths, each of which stands for `scale` bytes.
+/// Converts stored lengths, in units of `scale` bytes, to end offsets.
 fn lengths(reader: &mut Reader<'_>, rows: usize, scale: u64) -> Result<Vec<u32>, FormatError> {
     let (mut ends, mut end) = (Vec::with_capacity(rows), 0u64);
     unpack(reader, rows, |lens| {

@@ -4,10 +4,10 @@ use crate::packed::unpack;
 use crate::{Codec, ColumnarFrame, FormatError, column};
 use skald_model::{Column, Rows};
 
-/// Opens stored columns. Holds a decompression context, so one decoder should open many.
+/// Decodes stored columns. Holds a decompression context, so reuse it.
 ///
-/// Every function takes exactly the bytes of the extent in the directory, checks them against it first, and allocates no more than the
-/// directory says they hold.
+/// Each method takes exactly the bytes of an extent from the directory, verifies them first, and allocates no more than the size that the
+/// directory declares.
 pub struct Decoder {
     unpacker: Unpacker,
 }
@@ -19,7 +19,6 @@ impl Default for Decoder {
 }
 
 impl Decoder {
-    /// A decoder.
     pub fn new() -> Self {
         Decoder { unpacker: Unpacker::new() }
     }
@@ -27,7 +26,7 @@ impl Decoder {
     /// Times of all rows of a block, from the bytes of [`BlockEntry::timestamps`].
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn timestamps(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<i64>, FormatError> {
         let extent = &block.timestamps;
         let raw = extent.open(stored, &mut self.unpacker)?;
@@ -37,7 +36,7 @@ impl Decoder {
         unpack(&mut reader, block.rows as usize, |steps| times.extend(steps.iter().map(|step| *step as i64)))?;
         reader.finish()?;
         for run in &block.runs {
-            // Before the first row of a run stands the run's earliest time, so its step is 0.
+            // Deltas start from the run's earliest time, so the first one must be 0.
             if times[run.first_row as usize] != 0 {
                 return Err(extent.malformed("times do not begin where the directory says"));
             }
@@ -56,7 +55,7 @@ impl Decoder {
     /// End of each line of a block, counted from the block's first line, from the bytes of [`BlockEntry::line_lengths`].
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn line_ends(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<u32>, FormatError> {
         let extent = &block.line_lengths;
         let raw = extent.open(stored, &mut self.unpacker)?;
@@ -79,7 +78,7 @@ impl Decoder {
     /// Lines of a frame, end to end, from the bytes of its extent.
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn frame(&mut self, frame: &FrameEntry, stored: &[u8]) -> Result<Vec<u8>, FormatError> {
         self.frame_start(frame, stored, frame.extent.raw_len as usize)
     }
@@ -87,15 +86,15 @@ impl Decoder {
     /// A frame whose codec is [`Codec::Columnar`], from the bytes of its extent.
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn columnar<'a>(&'a mut self, frame: &FrameEntry, stored: &'a [u8]) -> Result<ColumnarFrame<'a>, FormatError> {
         ColumnarFrame::open(frame, stored, &mut self.unpacker)
     }
 
-    /// The first `len` bytes of the lines of a frame, or some more. Costs less than [`Decoder::frame`] the less is asked for.
+    /// Decodes at least the first `len` bytes of a frame's lines. Cheaper than [`Decoder::frame`] for a short prefix.
     ///
     /// # Errors
-    /// When the bytes are not what was written.
+    /// If the bytes are corrupt.
     pub fn frame_start(&mut self, frame: &FrameEntry, stored: &[u8], len: usize) -> Result<Vec<u8>, FormatError> {
         if frame.extent.codec == Codec::Columnar {
             return Ok(self.columnar(frame, stored)?.all_lines()?.bytes);
@@ -106,13 +105,13 @@ impl Decoder {
     /// A metadata column of a block, from the bytes of its extent.
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn column(&mut self, block: &BlockEntry, column: &ColumnEntry, stored: &[u8]) -> Result<Column, FormatError> {
         let raw = column.extent.open(stored, &mut self.unpacker)?;
         column::decode(column.extent.reader(&raw), block.rows as usize, column.name.clone(), column.derived)
     }
 
-    /// False when no row of a metadata column has this value. Much cheaper than decoding it; damage rules nothing out.
+    /// False if no row of a metadata column has this value. Much cheaper than decoding. Returns true for a corrupt column.
     pub fn may_hold(&mut self, column: &ColumnEntry, stored: &[u8], value: &[u8]) -> bool {
         column.extent.open(stored, &mut self.unpacker).map_or(true, |raw| column::may_hold(&raw, value))
     }
@@ -120,7 +119,7 @@ impl Decoder {
     /// All rows of a block, from the bytes of [`BlockEntry::range`].
     ///
     /// # Errors
-    /// When any part is not what was written.
+    /// If any part is corrupt.
     pub fn block(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Rows, FormatError> {
         let bytes = |extent: &Extent| part_of(block, extent, stored);
         let timestamps = self.timestamps(block, bytes(&block.timestamps))?;
@@ -134,7 +133,7 @@ impl Decoder {
     }
 }
 
-/// The bytes of a part among those of its block; what is missing shows when the part is checked.
+/// Slices a part out of its block's bytes. Truncation is caught later, when the part is verified.
 fn part_of<'a>(block: &BlockEntry, extent: &Extent, stored: &'a [u8]) -> &'a [u8] {
     let start = (extent.offset - block.range().start) as usize;
     let rest = stored.get(start..).unwrap_or_default();

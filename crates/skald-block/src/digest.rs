@@ -7,7 +7,6 @@ use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_secret, xxh3_128_with_s
 /// An entry's hash covers labels, timestamp, line and pushed metadata; derived metadata are left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RowDigest {
-    /// Entries.
     pub count: u64,
     /// Sum of their hashes, modulo 2^128.
     pub sum: u128,
@@ -37,7 +36,7 @@ impl RowHasher {
         RowHasher { secret }
     }
 
-    /// Digest of the entries of stream `labels` in `rows[range]`. Panics when the range passes the rows.
+    /// The digest of `rows[range]` in stream `labels`. Panics if the range is out of bounds.
     pub fn digest(&self, labels: &Labels, rows: &Rows, range: Range<usize>) -> RowDigest {
         let count = range.len() as u64;
         RowDigest { count, sum: self.hashes(labels, rows, range).fold(0, u128::wrapping_add) }
@@ -57,7 +56,7 @@ impl RowHasher {
     }
 }
 
-/// Per row the sum of the hashes of its pushed pairs, whatever the order of columns; empty without pushed columns.
+/// For each row, the sum of the hashes of its pushed pairs, which ignores column order. Empty if there are no pushed columns.
 pub(crate) fn metadata_hashes(rows: &Rows, range: Range<usize>) -> Vec<u64> {
     let mut sums = Vec::new();
     for column in rows.columns().iter().filter(|column| !column.is_derived()) {

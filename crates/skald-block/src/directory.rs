@@ -7,21 +7,21 @@ use std::sync::Arc;
 
 /// Slots of per-level counts: one per [`skald_model::Level`], then [`OTHER_LEVEL`].
 pub const LEVEL_SLOTS: usize = 9;
-/// Slot of rows whose `detected_level` is absent or another text.
+/// The slot for rows whose `detected_level` is missing or not a known level.
 pub const OTHER_LEVEL: usize = 8;
 
-/// Metadata columns of one block share this many cells, so that rows times names stay bounded.
+/// Maximum number of rows times metadata names in a block.
 pub(crate) const BLOCK_CELLS_MAX: usize = 1 << 22;
-/// More metadata bytes than a run can have: as many cells, each with the longest name there can be.
+/// An upper bound on a run's metadata bytes: the maximum number of cells, each with the longest possible name.
 const METADATA_BYTES_MAX: usize = BLOCK_CELLS_MAX * PART_RAW_MAX * 2;
 
 /// Tag of a block's [`FieldRanges`].
 const RANGES: u64 = 2;
 
-/// Fewest bytes of a run in the directory.
+/// Minimum size of a run in the directory.
 const RUN_BYTES_MIN: usize = 7;
 
-/// One block: its runs and where each of its columns stands.
+/// A block's runs and the locations of its columns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockEntry {
     /// Number in the object.
@@ -29,7 +29,7 @@ pub struct BlockEntry {
     pub rows: u32,
     /// Raw bytes of all lines.
     pub line_bytes: u32,
-    /// One per stream, in stream order; numbers of streams follow each other.
+    /// One per stream, with consecutive stream numbers.
     pub runs: Vec<Run>,
     /// Times of all rows.
     pub timestamps: Extent,
@@ -37,7 +37,6 @@ pub struct BlockEntry {
     pub line_lengths: Extent,
     /// Lines, in pieces.
     pub frames: Vec<FrameEntry>,
-    /// Metadata.
     pub columns: Vec<ColumnEntry>,
     /// Bounds of the numeric fields of its lines, where they are known.
     pub ranges: Option<FieldRanges>,
@@ -61,7 +60,7 @@ pub struct Run {
     pub levels: [u32; LEVEL_SLOTS],
     /// Values that the server derived.
     pub derived_values: u32,
-    /// Bytes of the names and values of pushed metadata: of the name once for each row that has a value.
+    /// Bytes of pushed metadata values, plus the name once per value.
     pub metadata_bytes: u64,
 }
 
@@ -71,9 +70,8 @@ pub struct FrameEntry {
     /// First row in the block.
     pub first_row: u32,
     pub rows: u32,
-    /// Where its bytes begin among the lines of the block; [`crate::Decoder::line_ends`] count from the block's first line.
+    /// The frame's offset in the block's lines. [`crate::Decoder::line_ends`] uses the same origin.
     pub line_start: u32,
-    /// Where it stands.
     pub extent: Extent,
 }
 
@@ -84,15 +82,14 @@ pub struct ColumnEntry {
     pub name: Arc<str>,
     /// Whether the server derived the values.
     pub derived: bool,
-    /// Where it stands.
     pub extent: Extent,
 }
 
-/// What a derived value counts in volumes: Loki keeps it as two numbers of 4 bytes, and dashboards compare.
+/// The size of a derived value in volumes. Loki stores it as two 4-byte numbers, and dashboards compare the totals.
 pub const DERIVED_VALUE_BYTES: u64 = 8;
 
 impl Run {
-    /// Bytes of its metadata as volumes count them: what was pushed, and so many for each derived value.
+    /// Metadata bytes as counted in volumes: the pushed bytes plus a fixed size per derived value.
     pub fn metadata_volume(&self) -> u64 {
         self.metadata_bytes + DERIVED_VALUE_BYTES * u64::from(self.derived_values)
     }
@@ -111,13 +108,13 @@ impl FrameEntry {
 }
 
 impl BlockEntry {
-    /// Every stored part, in the order in which they stand.
+    /// Every stored part, in file order.
     pub fn extents(&self) -> impl Iterator<Item = &Extent> {
         let fixed = [&self.timestamps, &self.line_lengths];
         fixed.into_iter().chain(self.frames.iter().map(|frame| &frame.extent)).chain(self.columns.iter().map(|column| &column.extent))
     }
 
-    /// Where the block stands in the object.
+    /// The block's byte range in the object.
     pub fn range(&self) -> Range<u64> {
         let end = self.extents().last().map_or(self.timestamps.offset, |extent| extent.range().end);
         self.timestamps.offset..end
@@ -134,19 +131,19 @@ impl BlockEntry {
         self.place_of(stream).map(|at| &self.runs[at])
     }
 
-    /// Place of the run of a stream, if the block has one.
+    /// The index of a stream's run, if the block has one.
     pub(crate) fn place_of(&self, stream: u32) -> Option<usize> {
         let first = self.runs.first()?.stream;
         stream.checked_sub(first).map(|at| at as usize).filter(|at| *at < self.runs.len())
     }
 
-    /// The column of a metadata name. A name may come twice, once pushed and once derived.
+    /// The columns for a metadata name. There may be two: one pushed and one derived.
     pub fn columns_named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a ColumnEntry> {
         self.columns.iter().filter(move |column| *column.name == *name)
     }
 }
 
-/// Encodes the directory of blocks that stand one after the other. `names` are those of their columns, ascending.
+/// Encodes the directory of contiguous blocks. `names` are their column names, sorted.
 pub(crate) fn encode(blocks: &[BlockEntry], names: &[(Arc<str>, bool)], min_time: Timestamp, version: u32) -> Vec<u8> {
     let mut out = Vec::new();
     let fields = |out: &mut Vec<u8>, fields: &[(u64, Vec<u8>)]| {
@@ -194,7 +191,7 @@ fn encode_run(out: &mut Vec<u8>, run: &Run, min_time: Timestamp) {
     put_varint(out, run.max_time.0.wrapping_sub(run.min_time.0) as u64);
     let mask = (0..LEVEL_SLOTS).filter(|slot| run.levels[*slot] > 0).fold(0u64, |mask, slot| mask | 1 << slot);
     put_varint(out, mask);
-    // The last slot of the mask has what is left of the rows.
+    // The last slot's count is implied by the remaining rows.
     let last = mask.ilog2() as usize;
     run.levels[..last].iter().filter(|rows| **rows > 0).for_each(|rows| put_varint(out, u64::from(*rows)));
     put_varint(out, u64::from(run.derived_values));
@@ -222,7 +219,7 @@ pub(crate) fn parse(mut reader: Reader<'_>, body: u64, times: (Timestamp, Timest
     Ok(blocks)
 }
 
-/// The runs of a block; `last` is the last one of the block before. Streams follow each other without a gap, so that their numbers need not be said.
+/// Parses a block's runs. `last` is the previous block's last run. Stream numbers are consecutive, so they are not stored.
 fn parse_runs(reader: &mut Reader<'_>, last: Option<&Run>, times: (Timestamp, Timestamp)) -> Result<Vec<Run>, FormatError> {
     let goes_on = match (reader.u8()?, last) {
         (0, _) => None,

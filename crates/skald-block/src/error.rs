@@ -8,7 +8,7 @@ pub enum Part {
     Header,
     /// The last bytes.
     Trailer,
-    /// Footer section: who wrote what.
+    /// Footer section: the object's origin and summary.
     Info,
     /// Section that few readers need: digests of each stream and hour.
     Digests,
@@ -65,13 +65,13 @@ impl fmt::Display for Part {
     }
 }
 
-/// Why stored bytes are not what a writer wrote.
+/// Why stored bytes cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
-    /// Fewer bytes than any object has.
+    /// Shorter than the smallest possible object.
     #[error("{len} bytes are too few for a data object")]
     TooShort {
-        /// Bytes there are.
+        /// Actual length.
         len: u64,
     },
     /// Not a data object, or its ends are damaged.
@@ -82,7 +82,7 @@ pub enum FormatError {
         /// Offset in the object.
         offset: u64,
     },
-    /// Written by a version that this one does not know.
+    /// An unsupported format version.
     #[error("data object has format version {found}, known are versions up to {known}")]
     Version {
         /// Version in the trailer.
@@ -90,19 +90,19 @@ pub enum FormatError {
         /// The newest version read here.
         known: u32,
     },
-    /// Written by a later version that uses what this one must not pass over.
+    /// A later version wrote a field that cannot be skipped.
     #[error("data object needs a later version: {part} has field {tag}, which this version does not know")]
     UnknownField {
-        /// Where the field stands.
+        /// The part that contains the field.
         part: Part,
         tag: u64,
     },
-    /// Stored in a way that only a later version knows.
+    /// A codec from a later version.
     #[error("{part} at offset {offset} needs a later version: it is stored with codec {codec}")]
     UnknownCodec {
-        /// What is stored so.
+        /// The part that uses the codec.
         part: Part,
-        /// Where it begins in the object.
+        /// Offset in the object.
         offset: u64,
         /// Number of the codec.
         codec: u8,
@@ -110,33 +110,33 @@ pub enum FormatError {
     /// Bytes changed since they were written.
     #[error("{part} at offset {offset} has checksum {computed:08x} where {stored:08x} is expected")]
     Checksum {
-        /// What is damaged.
+        /// The corrupt part.
         part: Part,
-        /// Where it begins in the object.
+        /// Offset in the object.
         offset: u64,
         /// Checksum that was written.
         stored: u32,
-        /// Checksum of what is there.
+        /// Checksum of the bytes read.
         computed: u32,
     },
-    /// Another number of bytes was handed in than the part has.
+    /// The input does not have the part's length.
     #[error("{part} at offset {offset} has {found} bytes where {want} are expected")]
     Length {
         /// What was read.
         part: Part,
-        /// Where it begins in the object.
+        /// Offset in the object.
         offset: u64,
-        /// Bytes handed in.
+        /// Actual length.
         found: u64,
-        /// Bytes it has.
+        /// Expected length.
         want: u64,
     },
-    /// The checksum is right and the content makes no sense.
+    /// The checksum matches but the content is invalid.
     #[error("{part} at offset {offset} is malformed: {what}")]
     Malformed {
         /// What is malformed.
         part: Part,
-        /// Where it begins in the object.
+        /// Offset in the object.
         offset: u64,
         /// What is wrong with it.
         what: &'static str,
@@ -144,7 +144,6 @@ pub enum FormatError {
 }
 
 impl FormatError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Version { .. } | Self::UnknownField { .. } | Self::UnknownCodec { .. } => ErrorKind::NotImplemented,
@@ -155,7 +154,7 @@ impl FormatError {
     }
 }
 
-/// Why rows cannot become a data object.
+/// Why rows cannot be encoded as a data object.
 #[derive(Debug, thiserror::Error)]
 pub enum EncodeError {
     /// Streams must come in ascending label order, each once.
@@ -178,7 +177,7 @@ pub enum EncodeError {
         /// Metadata name.
         name: String,
     },
-    /// An entry of another day than the object's.
+    /// An entry is outside the object's day.
     #[error("entry at {at} in stream {labels} is not of {day}")]
     OutsideDay {
         /// The stream.
@@ -198,19 +197,19 @@ pub enum EncodeError {
         /// `line` or `metadata`.
         what: &'static str,
         bytes: usize,
-        /// Most bytes that fit.
+        /// The limit in bytes.
         max: usize,
     },
-    /// A count or a size of the object passes what the format can say.
+    /// A count or size exceeds the format's limits.
     #[error("data object has too many {what}")]
     ObjectTooLarge {
-        /// What there is too much of.
+        /// The quantity that is too large.
         what: &'static str,
     },
     /// No entry was added.
     #[error("a data object needs at least one entry")]
     Empty,
-    /// The compressor refused.
+    /// Compression failed.
     #[error("compress {what}")]
     Compress {
         /// What was compressed.
@@ -221,7 +220,6 @@ pub enum EncodeError {
 }
 
 impl EncodeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::StreamOrder { .. } | Self::RowOrder { .. } | Self::ColumnTwice { .. } | Self::OutsideDay { .. } | Self::Empty => {

@@ -14,13 +14,13 @@ const WINDOW_MAX: usize = 8 << 20;
 /// How a part is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Codec {
-    /// As it is.
+    /// Uncompressed.
     Stored,
     /// One zstd frame.
     Zstd,
     /// Lines as columns; for frames only.
     Columnar,
-    /// As a later version knows: the part cannot be opened here, all others can.
+    /// A codec from a later version. This part is unreadable, but the others are not affected.
     Unknown(u8),
 }
 
@@ -43,23 +43,22 @@ impl Codec {
         }
     }
 
-    /// In version 2 a part is stored as it is if that changes nothing in its length.
+    /// In version 2, a part is uncompressed if its stored and raw lengths are equal.
     pub(crate) fn by_length(stored_len: u32, raw_len: u32) -> Self {
         if stored_len == raw_len { Codec::Stored } else { Codec::Zstd }
     }
 }
 
-/// Where a part stands in its object, and what its bytes must be.
+/// A part's location, size, codec and checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extent {
     pub part: Part,
-    /// Where it begins in the object.
+    /// Offset in the object.
     pub offset: u64,
     /// Bytes as stored.
     pub stored_len: u32,
     /// Bytes after decompression.
     pub raw_len: u32,
-    /// How it is stored.
     pub codec: Codec,
     /// CRC-32 of the stored bytes.
     pub crc: u32,
@@ -71,7 +70,7 @@ impl Extent {
         self.offset..self.offset + u64::from(self.stored_len)
     }
 
-    /// Whether `stored` are the bytes that were written.
+    /// Verifies the length and checksum of `stored`.
     ///
     /// # Errors
     /// [`FormatError::Length`] or [`FormatError::Checksum`].
@@ -96,10 +95,10 @@ impl Extent {
         raw.map(Cow::Owned).ok_or_else(|| self.malformed("it does not decompress"))
     }
 
-    /// Checks and decompresses the first `len` bytes, or some more.
+    /// Verifies the part and decompresses at least its first `len` bytes.
     pub(crate) fn open_start<'a>(&self, stored: &'a [u8], len: usize, unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
         let raw_len = self.raw_len as usize;
-        // The last bit costs less than the other way of decompressing, which keeps a window as large as the part.
+        // Decompressing a small remainder is cheaper than streaming, which needs a window as large as the part.
         if self.codec != Codec::Zstd || len > raw_len - raw_len / 8 || raw_len > WINDOW_MAX {
             return self.open(stored, unpacker);
         }
@@ -115,7 +114,7 @@ impl Extent {
         Reader::new(raw, self.part, self.offset)
     }
 
-    /// Appends codec, lengths and checksum; part and offset follow from the place.
+    /// Appends codec, lengths and checksum. Part and offset are implied by position.
     pub(crate) fn put(&self, out: &mut Vec<u8>, version: u32) {
         if version > 2 {
             out.push(self.codec.number());
@@ -125,7 +124,7 @@ impl Extent {
         out.extend_from_slice(&self.crc.to_le_bytes());
     }
 
-    /// Reads what [`Extent::put`] wrote for the part at `offset`, and moves `offset` behind it.
+    /// Reads what [`Extent::put`] wrote for the part at `offset`, and advances `offset` past the part.
     pub(crate) fn take(reader: &mut Reader<'_>, part: Part, offset: &mut u64) -> Result<Extent, FormatError> {
         let codec = if reader.version() > 2 { Some(Codec::of(reader.u8()?)) } else { None };
         let stored_len = reader.at_most(PART_RAW_MAX, "a part is too long")? as u32;
@@ -140,14 +139,14 @@ impl Extent {
     }
 }
 
-/// Whether so many bytes can stand for so many: never more than raw, and no frame of zstd, whose blocks take 4 bytes at least and hold 128 KiB at
-/// most, can stand for more than this. So a few bytes do not make a reader reserve room for very many. Codecs to come keep to the same bounds.
+/// Whether the lengths are plausible, so that a few bytes cannot cause a huge allocation. A part is never larger stored than raw, and a
+/// zstd block of at least 4 bytes expands to at most 128 KiB. Future codecs must respect the same bounds.
 pub(crate) fn is_possible(stored_len: u32, raw_len: u32, codec: Codec) -> bool {
     let fits = stored_len <= raw_len && raw_len as usize <= PART_RAW_MAX && u64::from(raw_len) <= u64::from(stored_len) << 15;
     fits && (codec != Codec::Stored || stored_len == raw_len)
 }
 
-/// Compresses parts onto the end of an object, with one context for all.
+/// Compresses parts and appends them to an object, reusing one context.
 pub(crate) struct Packer {
     compressor: Compressor<'static>,
     scratch: Vec<u8>,
@@ -172,7 +171,7 @@ impl Packer {
         Ok((self.scratch.len() < raw.len() - raw.len() / 16).then_some(&self.scratch))
     }
 
-    /// Appends `raw`, compressed where that pays.
+    /// Appends `raw`, compressed if that is worthwhile.
     pub(crate) fn append(&mut self, out: &mut Vec<u8>, raw: &[u8], part: Part, what: &'static str) -> Result<Extent, EncodeError> {
         if raw.len() > PART_RAW_MAX {
             return Err(EncodeError::ObjectTooLarge { what });
@@ -185,10 +184,10 @@ impl Packer {
     }
 }
 
-/// Decompresses parts, with one context for all.
+/// Decompresses parts, reusing one context.
 pub(crate) struct Unpacker {
     decompressor: Decompressor<'static>,
-    /// For parts of which only the start is wanted; it keeps a window.
+    /// A streaming context, with a window, for decompressing only a prefix.
     stream: Option<DCtx<'static>>,
 }
 

@@ -1,6 +1,6 @@
-//! Tagged fields: room for what later versions have to say.
+//! Tagged fields, which let later versions extend the format.
 //!
-//! A reader skips a field that it does not know. A field with an odd tag changes what the rest means, so whoever does not know it must not read on.
+//! Readers skip unknown fields with even tags. An odd tag changes the meaning of the rest, so a reader that does not know it must fail.
 
 use crate::FormatError;
 use crate::wire::{Reader, put_bytes, put_varint};
@@ -14,7 +14,7 @@ pub(crate) fn put_fields(out: &mut Vec<u8>, fields: &[(u64, Vec<u8>)]) {
     }
 }
 
-/// Reads fields and hands each to `take`, which says whether it knows the tag. Version 2 has none.
+/// Reads fields and passes each to `take`, which returns whether it knows the tag. Version 2 has no fields.
 pub(crate) fn take_fields<'a>(
     reader: &mut Reader<'a>,
     mut take: impl FnMut(u64, &mut Reader<'a>) -> Result<bool, FormatError>,
@@ -38,7 +38,7 @@ pub(crate) fn take_fields<'a>(
     Ok(())
 }
 
-/// For places where this version knows no field.
+/// Skips a field list in which this version knows no tags.
 pub(crate) fn skip_fields(reader: &mut Reader<'_>) -> Result<(), FormatError> {
     take_fields(reader, |_, _| Ok(false))
 }

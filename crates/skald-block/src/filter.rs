@@ -1,7 +1,8 @@
-//! Which blocks may hold a text: a bit per block and hash value of every gram in it.
+//! N-gram filters that show which blocks may contain a string, with one bit per block and hash value.
 //!
-//! A gram is a window of 4 bytes of a line; or of 6 bytes that are all hex digits, dots or colons, of which every other one without dot and colon is
-//! left out, by its hash; or a whole `name=value` of metadata. ASCII letters of lines count as lower case. Every gram sets the one bit that its hash names, so a text whose grams do not all stand in a block is not in it.
+//! A gram is any 4 consecutive bytes of a line, any 6 that are all hex digits, dots or colons, or a whole metadata `name=value`. Half of
+//! the 6-byte grams with no dot or colon are skipped, chosen by hash. ASCII letters in lines are lowercased. Each gram sets the bit for its
+//! hash, so a block cannot contain a string unless all of the string's grams are present.
 
 mod build;
 mod probe;
@@ -10,7 +11,7 @@ pub use build::FilterBuilder;
 pub(crate) use build::{FilterShape, block_bits};
 pub use probe::{BlockSet, FilterIndex, FilterPage, FilterQuery};
 
-/// Widest filter: this many bits of a hash.
+/// The widest filter uses this many hash bits.
 pub(crate) const WIDTH_LOG2_MAX: u32 = 18;
 /// Rows of the transposed filter go into pages of about this many bytes.
 pub(crate) const PAGE_BYTES: usize = 4096;
@@ -21,7 +22,7 @@ pub(crate) const LONG_GRAM: usize = 6;
 const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
 const LONG_MULTIPLIER: u64 = 0xD6E8_FEB8_6659_FD93;
 
-/// The hash of four bytes, already in lower case; its high bits name the filter's bit.
+/// Hashes four lowercased bytes. The high bits select the filter bit.
 #[inline]
 pub(crate) fn gram_hash(gram: [u8; GRAM]) -> u64 {
     u64::from(u32::from_le_bytes(gram)).wrapping_mul(MULTIPLIER)
@@ -29,36 +30,36 @@ pub(crate) fn gram_hash(gram: [u8; GRAM]) -> u64 {
 
 /// The hash of six bytes of addresses, times or hex numbers, already in lower case.
 ///
-/// Of grams of hex digits alone every other one has none: random ids would otherwise fill the filter, and have grams enough.
+/// Returns `None` for half of the all-hex grams. Random ids would otherwise fill the filter, and they have plenty of grams.
 #[inline]
 pub(crate) fn long_gram_hash(gram: [u8; LONG_GRAM]) -> Option<u64> {
     let [a, b, c, d, e, f] = gram;
     let bytes = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
     let hash = bytes.wrapping_mul(LONG_MULTIPLIER);
-    // Of the bytes of long grams only dot and colon have a low half above 9.
+    // Among long-gram bytes, only dot and colon have a low nibble above 9.
     let punctuated = ((bytes & 0x0f0f_0f0f_0f0f) + 0x0606_0606_0606) & 0x1010_1010_1010 != 0;
     (punctuated || hash >> 40 & 1 == 0).then_some(hash)
 }
 
-/// Most hashes of a metadata pair.
+/// Maximum number of hashes per metadata pair.
 pub(crate) const PAIR_HASHES_MAX: usize = 12;
 /// Hashes of a metadata pair in version 2.
 const PAIR_HASHES_V2: u8 = 4;
-/// Where the bits begin that tell the hashes of a pair apart, and these bits.
+/// Position and mask of the bits in which a pair's hashes differ.
 const PAIR_SHIFT: u32 = 46;
 const PAIR_MASK: u64 = (1 << 10) - 1;
 
-/// The hashes of a metadata pair, of which each block has the first few. A text has many grams, a pair is asked for by itself: one bit of a filter that
-/// is half full would pass half of all blocks.
+/// The hashes of a metadata pair; each block uses the first few. Unlike a string, a pair is a single gram, and one bit of a half-full
+/// filter would pass half of all blocks.
 ///
-/// They share their highest bits, so that their rows stand side by side and mostly in one page.
+/// They share their highest bits, so their rows are close together and usually in one page.
 pub(crate) fn pair_hashes(name: &str, value: &[u8], version: u32) -> [u64; PAIR_HASHES_MAX] {
     let seed = xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), 2);
     let hash = xxhash_rust::xxh3::xxh3_64_with_seed(value, seed);
     if version == 2 {
         return std::array::from_fn(|i| hash.rotate_left(16 * i as u32));
     }
-    // An odd step comes to every place before it comes to one again.
+    // An odd step visits every position before repeating.
     let (neighbours, step) = (hash & !(PAIR_MASK << PAIR_SHIFT), hash >> 10 | 1);
     std::array::from_fn(|i| neighbours | (hash.wrapping_add(step.wrapping_mul(i as u64)) & PAIR_MASK) << PAIR_SHIFT)
 }

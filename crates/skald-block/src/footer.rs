@@ -10,34 +10,33 @@ use skald_model::Timestamp;
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// What stands in the footer of an object: all that is needed to find rows in it by the numbers of their streams.
+/// An object's footer: everything needed to find rows by stream number.
 #[derive(Debug, Clone)]
 pub struct Footer {
-    /// Who wrote it, and for what.
+    /// An object's owner and origin, as set by its writer.
     pub info: ObjectInfo,
-    /// What it holds.
     pub summary: ObjectSummary,
-    /// When its generation was opened, the earliest of several; not known of older objects.
+    /// When its earliest generation was opened. `None` for older objects.
     pub opened: Option<Timestamp>,
-    /// Number up to which deletes were applied to its rows; 0 for none.
+    /// The number of the last delete applied to its rows; 0 for none.
     pub deletes: u64,
     /// Streams in it, numbered from 0.
     pub stream_count: u32,
-    /// Where the table of their labels stands; see [`Footer::open_streams`].
+    /// Location of the stream table; see [`Footer::open_streams`].
     pub streams: Extent,
-    /// Where the digests of each stream and hour stand, if it has them; see [`Footer::open_digests`].
+    /// Location of the digests per stream and hour, if any; see [`Footer::open_digests`].
     pub digests: Option<Extent>,
     pub blocks: Vec<BlockEntry>,
-    /// Its filters; damage to their description costs only them.
+    /// The filters. If their description is corrupt, the rest of the object is still usable.
     pub filters: Result<FilterIndex, FormatError>,
 }
 
-/// Names a run: a block, and the place in its list of runs.
+/// Identifies a run within an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunRef {
     /// Number of the block.
     pub block: u32,
-    /// Place of the run in the block.
+    /// Index of the run in the block.
     pub run: u32,
 }
 
@@ -47,7 +46,7 @@ impl Footer {
     /// Cost: a pass over the directory, and 80 bytes of memory per run; nothing per stream.
     ///
     /// # Errors
-    /// When info or directory are damaged or do not fit together.
+    /// If the info section or directory is corrupt, or they are inconsistent.
     pub fn parse(trailer: &Trailer, bytes: &[u8]) -> Result<Self, FormatError> {
         let mut unpacker = Unpacker::new();
         let mut open = |section| open(trailer, section, bytes, &mut unpacker);
@@ -69,10 +68,10 @@ impl Footer {
         Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters })
     }
 
-    /// Reads the labels of the streams from the bytes of [`Footer::streams`]. Readers that know the numbers of their streams need none.
+    /// Parses the stream table from the bytes of [`Footer::streams`]. Not needed if the stream numbers are already known.
     ///
     /// # Errors
-    /// When the table is damaged or is not that of this directory.
+    /// If the table is corrupt or does not match the directory.
     pub fn open_streams(&self, stored: &[u8]) -> Result<StreamTable, FormatError> {
         let raw = self.streams.open(stored, &mut Unpacker::new())?;
         let streams = StreamTable::parse(self.streams.reader(&raw))?;
@@ -85,14 +84,14 @@ impl Footer {
     /// Reads the digests of streams and hours from the bytes of [`Footer::digests`].
     ///
     /// # Errors
-    /// When they are damaged.
+    /// If the bytes are corrupt.
     pub fn open_digests(&self, extent: &Extent, stored: &[u8]) -> Result<WindowDigests, FormatError> {
         WindowDigests::parse(extent.reader(&extent.open(stored, &mut Unpacker::new())?), self.stream_count)
     }
 
     /// The runs of a stream, in time order; none when there is no such stream. Cost: two binary searches among the blocks.
     pub fn runs_of(&self, stream: u32) -> impl ExactSizeIterator<Item = (RunRef, &Run)> {
-        // Streams are in order and without a gap, so those of a stream stand in blocks that follow each other.
+        // Streams are sorted and consecutive, so a stream's runs are in adjacent blocks.
         let first = self.blocks.partition_point(|block| block.runs.last().is_some_and(|run| run.stream < stream));
         let end = self.blocks.partition_point(|block| block.runs.first().is_some_and(|run| run.stream <= stream));
         self.blocks[first..end.max(first)].iter().map(move |block| {
@@ -101,12 +100,12 @@ impl Footer {
         })
     }
 
-    /// A run. Panics when the reference is of another object.
+    /// Looks up a run. May panic if the reference is from another object.
     pub fn run(&self, at: RunRef) -> &Run {
         &self.blocks[at.block as usize].runs[at.run as usize]
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         let of_block = |block: &BlockEntry| {
             size_of::<BlockEntry>()

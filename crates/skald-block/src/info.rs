@@ -3,21 +3,20 @@ use crate::wire::{Reader, put_bytes, put_signed, put_varint};
 use crate::{EncodeError, Extent, FormatError, Part, RowDigest};
 use skald_model::{Day, DiskId, Generation, TenantId, Timestamp};
 
-/// Most replaced names that one object records, and most bytes of each.
+/// Maximum number of replaced names per object, and maximum length of each.
 const REPLACES_MAX: usize = 1 << 20;
 const TEXT_MAX: usize = 4096;
 
 /// Field: when the generation was opened.
 const OPENED: u64 = 2;
-/// Field: where the digests of hours stand.
+/// Field: location of the hourly digests.
 const DIGESTS: u64 = 4;
-/// Field: up to which number deletes were applied.
+/// Field: number of the last delete applied.
 const DELETES: u64 = 6;
 
-/// Who wrote an object, and for what; its writer decides.
+/// An object's owner and origin, as set by its writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectInfo {
-    /// Owner.
     pub tenant: TenantId,
     /// UTC day of every entry.
     pub day: Day,
@@ -33,18 +32,18 @@ pub struct ObjectInfo {
     pub replaces: Vec<String>,
 }
 
-/// What older objects do not say.
+/// Fields that older objects lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Extras {
     /// When the generation was opened.
     pub(crate) opened: Option<Timestamp>,
-    /// Digests of hours.
+    /// Location of the hourly digests.
     pub(crate) digests: Option<Extent>,
-    /// Up to which number deletes were applied.
+    /// Number of the last delete applied.
     pub(crate) deletes: u64,
 }
 
-/// What an object holds, all blocks together.
+/// Totals over all blocks of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ObjectSummary {
     /// Number and digest of the entries.

@@ -16,20 +16,20 @@ use std::collections::HashSet;
 use std::io;
 use std::ops::Range;
 
-/// Rows of one input before the next row of any other: as many are copied straight to the output; fewer go through the sort.
+/// If an input has this many rows before the next row of any other, they are copied directly. Shorter stretches are sorted.
 const STRETCH_MIN: usize = 32;
-/// Rows of one instant that are compared with each other at once, where they fill whole runs: a set of so many hashes has about 32 MiB.
+/// Maximum number of rows with one timestamp deduplicated per pass, when they fill whole runs. Their hash set takes about 32 MiB.
 const INSTANT_ROWS: u64 = 1 << 20;
 
-/// Bytes that can be read at any place.
+/// Random access to bytes.
 pub trait ReadAt {
     /// Exactly the bytes of `range`.
     ///
     /// # Errors
-    /// When they cannot be read, or are no longer wanted: whoever waits for a join ends it so.
+    /// If the read fails. Returning an error is also how a caller cancels a join.
     fn read_at(&self, range: Range<u64>) -> io::Result<Bytes>;
 
-    /// Number of bytes there are.
+    /// Total size in bytes.
     fn size(&self) -> u64;
 }
 
@@ -57,17 +57,17 @@ pub struct JoinInput<'a> {
 /// Why objects were not joined.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// Bytes of an input were not to be had.
+    /// An input could not be read.
     #[error("read {part} of data object '{name}'")]
     Read {
         /// The input.
         name: String,
-        /// What was to be read; of several parts that stand side by side, the first.
+        /// The part being read, or the first of several adjacent ones.
         part: Part,
         #[source]
         source: io::Error,
     },
-    /// The bytes of an input are not what was written.
+    /// An input is corrupt.
     #[error("data object '{name}' is damaged")]
     Damaged {
         /// The input.
@@ -76,7 +76,7 @@ pub enum JoinError {
         #[source]
         source: FormatError,
     },
-    /// An input that the output cannot hold.
+    /// An input has a different tenant, day or retention class.
     #[error("data object '{name}' is of another {what} than the joined one")]
     Foreign {
         /// The input.
@@ -84,7 +84,7 @@ pub enum JoinError {
         /// `tenant`, `day` or `retention class`.
         what: &'static str,
     },
-    /// Rows that stand at the same time in very many inputs.
+    /// Too many rows overlap in time to be merged in one batch.
     #[error("bring rows of stream {labels} in order")]
     Merge {
         /// The stream.
@@ -92,13 +92,12 @@ pub enum JoinError {
         #[source]
         source: MergeError,
     },
-    /// All together pass what one object can hold.
+    /// The output exceeds the limits of one object.
     #[error("write the joined data object")]
     Write(#[source] EncodeError),
 }
 
 impl JoinError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Read { .. } => ErrorKind::Unavailable,
@@ -110,27 +109,28 @@ impl JoinError {
     }
 }
 
-/// Makes one data object of several of one tenant, day and retention class: streams merged by their labels, rows by their time, repeated entries left out as
-/// [`merge_rows`] does. Rows of one time stand in the order in which the inputs' generations were opened (where all inputs tell), then of their generations
-/// and parts, then of the inputs as given, then of their rows; so does which of equal entries stays. Each input has each entry once, as flushes and joins
-/// leave it.
+/// Merges data objects of one tenant, day and retention class. Streams are merged by labels and rows by time, and duplicates are dropped as
+/// in [`merge_rows`]. Rows with equal timestamps are ordered by when their generation was opened (if all inputs record it), then by
+/// generation and part, then by input order, then by row. The same order decides which duplicate is kept. No input may contain duplicates
+/// itself; flushes and joins guarantee that.
 ///
-/// The joined object replaces what `info.replaces` says, the inputs, and all that they replaced. Equal inputs give equal bytes: those that an
-/// [`ObjectWriter`] would have made of all rows at once, unless blocks are cut for having very many metadata names.
+/// The result replaces `info.replaces`, the inputs, and everything they replaced. The output is deterministic. It is identical to what an
+/// [`ObjectWriter`] would write for all rows at once, unless blocks are split for having too many metadata names.
 ///
-/// Memory: the output; of each input its footer and its labels, one decoded block, and a copy of some rows of it. How many rows a stream has, or an
-/// instant, does not matter. Every block is read and decoded once, but for blocks that hold one single instant of a stream which stands in several inputs.
+/// Memory: the output, plus each input's footer, labels, one decoded block and a copy of some of its rows. It does not depend on the number
+/// of rows per stream or timestamp. Each block is read and decoded once, except blocks holding a single timestamp of a stream that is in
+/// several inputs.
 ///
 /// # Errors
-/// When an input cannot be read, is damaged or of another table, or there is no row at all.
+/// If an input is unreadable, corrupt or from another table, or if there are no rows.
 pub fn join_objects(inputs: &[JoinInput<'_>], info: ObjectInfo, options: WriterOptions) -> Result<EncodedObject, JoinError> {
     join(inputs, info, options, &mut KeepAll, INSTANT_ROWS)
 }
 
-/// As [`join_objects`], without the rows that `sieve` takes out.
+/// Like [`join_objects`], but omits the rows that `sieve` rejects.
 ///
 /// # Errors
-/// As [`join_objects`], also when no row is left.
+/// Same as [`join_objects`], or if no row remains.
 pub fn join_sieved(
     inputs: &[JoinInput<'_>],
     info: ObjectInfo,
@@ -155,13 +155,13 @@ fn join(
     let opened_at: Option<Vec<Timestamp>> = opened.iter().map(|input| input.footer().opened).collect();
     opened.sort_by_key(|input| {
         let Footer { info, opened, .. } = input.footer();
-        // Without all times only the numbers tell an order, and only on one disk.
+        // If any opening time is missing, fall back to generation numbers, which are comparable only on one disk.
         (opened.filter(|_| opened_at.is_some()), info.generation, info.part, info.disk)
     });
     let hasher = RowHasher::new(&info.tenant);
     let writer = ObjectWriter::new(ObjectInfo { replaces, ..info }, options).map_err(JoinError::Write)?;
     let writer = writer.opened_at(opened_at.and_then(|all| all.into_iter().min()));
-    // What was taken out of one input only may still be in the others.
+    // Rows deleted from only one input may still be in the others.
     let of_inputs = || opened.iter().map(|input| input.footer().deletes).min().unwrap_or_default();
     let writer = writer.without_deleted(sieve.deletes().unwrap_or_else(of_inputs));
     let mut joining = Joining { inputs: opened, output: Output { writer, sieve }, hasher, instant_rows };
@@ -171,7 +171,7 @@ fn join(
     joining.output.writer.finish().map_err(JoinError::Write)
 }
 
-/// What of `found` is not as in `want`.
+/// The first property in which `found` differs from `want`.
 fn foreign(want: &ObjectInfo, found: &ObjectInfo) -> Option<&'static str> {
     let differs = [(want.tenant != found.tenant, "tenant"), (want.day != found.day, "day"), (want.class != found.class, "retention class")];
     differs.into_iter().find(|(differs, _)| *differs).map(|(_, what)| what)
@@ -187,11 +187,11 @@ fn replaced(info: &ObjectInfo, inputs: &[Input<'_>]) -> Vec<String> {
 }
 
 struct Joining<'a> {
-    /// By rank: of equal rows, that of the earlier input stays.
+    /// In order of precedence: the earlier input wins among duplicates.
     inputs: Vec<Input<'a>>,
     output: Output<'a>,
     hasher: RowHasher,
-    /// Rows of one instant that are compared with each other at once, where they fill whole runs.
+    /// Maximum number of rows with one timestamp deduplicated per pass, when they fill whole runs.
     instant_rows: u64,
 }
 
@@ -199,7 +199,7 @@ impl Joining<'_> {
     fn join_stream(&mut self, labels: &Labels) -> Result<(), JoinError> {
         let having: Vec<usize> = (0..self.inputs.len()).filter(|i| self.inputs[*i].labels() == Some(labels)).collect();
         having.iter().for_each(|i| self.inputs[*i].begin_stream());
-        // Which input has the earliest row, and when the others go on.
+        // Find the input with the earliest row, and the next timestamp in any other input.
         while let Some((at, first)) = having.iter().filter_map(|i| Some((self.inputs[*i].next_time()?, *i))).min() {
             let rest = having.iter().filter(|i| **i != first).filter_map(|i| self.inputs[*i].next_time()).min();
             self.inputs[first].load()?;
@@ -209,7 +209,7 @@ impl Joining<'_> {
                 self.take(first, labels, stretch)?;
                 continue;
             }
-            // Inputs that begin a run now have rows of this instant too.
+            // Also load inputs whose next run starts at this timestamp.
             for i in &having {
                 if self.inputs[*i].next_time() == Some(at) {
                     self.inputs[*i].load()?;
@@ -230,7 +230,7 @@ impl Joining<'_> {
         self.output.add(labels, rows, weights, span).map_err(JoinError::Write)
     }
 
-    /// Merges all rows before `border`, the time at which the first run begins that is not loaded.
+    /// Merges all rows before `border`, the start time of the earliest run that is not loaded.
     fn sort(&mut self, labels: &Labels, border: Option<i64>, having: &[usize]) -> Result<(), JoinError> {
         let mut chunks = Vec::new();
         for i in having {

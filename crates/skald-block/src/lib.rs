@@ -6,16 +6,16 @@
 //!
 //! Writing: [`merge_rows`] sorts the chunks of a stream, [`ObjectWriter`] takes streams in label order and gives an [`EncodedObject`].
 //!
-//! Joining: [`join_objects`] makes one object of several, in bounded memory.
+//! Joining: [`join_objects`] merges several objects into one, in bounded memory.
 //!
-//! Reading, in pieces of the caller's choice:
-//! 1. the last [`Trailer::LEN`] bytes → [`Trailer::parse`] → [`Trailer::footer_range`] → [`Footer::parse`];
-//! 2. [`Footer::open_streams`] → [`StreamTable`] leads from labels to numbers of streams, for readers who do not know these; [`Footer::runs_of`] from
-//!    numbers of streams to blocks and runs with their times and counts;
-//! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] drop blocks that cannot hold a text;
-//! 4. [`Footer::open_digests`] tells whether two objects have the same rows of a stream in an hour;
-//! 5. [`Decoder`] opens one timestamp column, one metadata column or one frame of lines at a time;
-//! 6. where a frame is stored as columns, [`ColumnarFrame`] gives single rows and single fields of it.
+//! Reading, with the caller fetching only the parts it needs:
+//! 1. The last [`Trailer::LEN`] bytes → [`Trailer::parse`] → [`Trailer::footer_range`] → [`Footer::parse`].
+//! 2. [`Footer::open_streams`] returns a [`StreamTable`], which maps labels to stream numbers if these are not yet known.
+//!    [`Footer::runs_of`] maps a stream number to blocks and runs, with their times and counts.
+//! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] rule out blocks that cannot contain a string.
+//! 4. [`Footer::open_digests`] shows whether two objects have the same rows for a stream and hour.
+//! 5. [`Decoder`] decodes one timestamp column, metadata column or frame of lines at a time.
+//! 6. [`ColumnarFrame`] reads individual rows and fields of a columnar frame.
 //!
 //! Every part has a checksum that is verified before the part is decoded; damage is a [`FormatError`] that names part and offset.
 
@@ -60,11 +60,11 @@ pub use verify::verify_object;
 pub use windows::WindowDigests;
 pub use writer::{EncodedObject, ObjectWriter, WriterOptions};
 
-/// Most raw line bytes of a block, unless one line alone is longer.
+/// Maximum raw line bytes per block. A single line may exceed it.
 pub const BLOCK_LINE_BYTES: usize = 1 << 20;
-/// Most rows of a block.
+/// Maximum number of rows per block.
 pub const BLOCK_ROWS_MAX: usize = 1 << 17;
-/// Longest line, and most metadata bytes of one row.
+/// Maximum size of a line, and of one row's metadata.
 pub const ROW_BYTES_MAX: usize = 64 << 20;
-/// Most raw bytes of any column, frame or footer section.
+/// Maximum raw size of a column, frame or footer section.
 pub(crate) const PART_RAW_MAX: usize = 256 << 20;

@@ -11,20 +11,19 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Debug, Clone)]
 pub struct Merged {
     pub rows: Rows,
-    /// How many rows were left out because an earlier one is the same entry.
+    /// Number of duplicate rows dropped.
     pub duplicates: usize,
 }
 
 /// Why chunks were not merged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MergeError {
-    /// Lines, values or rows pass what one batch can hold.
+    /// Lines, values or rows exceed the limits of one batch.
     #[error("chunks hold {0} bytes or rows, one batch holds less than 4 GiB")]
     TooLarge(u64),
 }
 
 impl MergeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::TooLarge(_) => ErrorKind::TooLarge,
@@ -35,14 +34,13 @@ impl MergeError {
 /// Runs of equal timestamps up to this long are compared pair by pair, longer ones by hash.
 const PAIRWISE_MAX: usize = 8;
 
-/// Sorts the rows of one stream, given in chunks in arrival order, by time and then arrival, and drops every row that is
-/// the same entry as an earlier one.
+/// Sorts one stream's rows by time, then arrival, and drops duplicates, keeping the first. `chunks` must be in arrival order.
 ///
 /// Cost: one copy of the rows; chunks that are sorted and follow each other in time are neither compared nor hashed, and only rows of
 /// equal timestamps are ever looked at for duplicates.
 ///
 /// # Errors
-/// When all chunks together pass what a batch of rows can hold.
+/// If the chunks together exceed the limits of one batch.
 pub fn merge_rows(chunks: &[&Rows]) -> Result<Merged, MergeError> {
     let bytes: u64 = chunks.iter().map(|chunk| (chunk.heap_bytes() + chunk.len()) as u64).sum();
     let lines: u64 = chunks.iter().map(|chunk| chunk.line_bytes().len() as u64).sum();
@@ -56,7 +54,7 @@ pub fn merge_rows(chunks: &[&Rows]) -> Result<Merged, MergeError> {
     Ok(Merged { rows: copy(chunks, &spans, order.len() - duplicates), duplicates })
 }
 
-/// A copy of some rows, such as one run of a decoded block. Panics when the range passes the rows.
+/// Copies a range of rows, such as one run of a decoded block. Panics if the range is out of bounds.
 pub fn slice_rows(rows: &Rows, range: Range<usize>) -> Rows {
     rows.slice(range)
 }
@@ -75,7 +73,7 @@ fn order(chunks: &[&Rows]) -> Vec<Place> {
         let places = chunk.timestamps().iter().enumerate();
         order.extend(places.map(|(row, at)| Place { at: *at, chunk: number as u32, row: row as u32 }));
     }
-    // Stable, and linear on what is sorted already.
+    // Stable, and linear on sorted input.
     order.sort_by_key(|place| place.at);
     order
 }
@@ -97,7 +95,7 @@ fn unique(chunks: &[&Rows], order: &[Place]) -> Vec<bool> {
     keep
 }
 
-/// A chunk, with what comparing its entries takes, worked out when one is first compared.
+/// A chunk with lazily computed data for comparing its entries.
 struct Chunk<'a> {
     rows: &'a Rows,
     present: OnceCell<PresentColumns>,
@@ -117,14 +115,14 @@ impl<'a> Chunk<'a> {
         values.map(|(at, value)| (columns[at].name().as_ref(), value))
     }
 
-    /// Equal for equal entries of one time.
+    /// Hashes an entry, excluding its timestamp.
     fn identity(&self, row: usize) -> u64 {
         let metadata = self.hashes.get_or_init(|| metadata_hashes(self.rows, 0..self.rows.len()));
         xxh3_64(self.rows.line(row)) ^ metadata.get(row).copied().unwrap_or(0)
     }
 }
 
-/// Whether entries of one time are the same.
+/// Whether two entries with the same timestamp are duplicates.
 fn same(chunks: &[Chunk<'_>], one: Place, two: Place) -> bool {
     let (one_chunk, two_chunk) = (&chunks[one.chunk as usize], &chunks[two.chunk as usize]);
     let (one, two) = (one.row as usize, two.row as usize);
@@ -148,7 +146,7 @@ fn drop_by_hash(chunks: &[Chunk<'_>], run: &[Place], keep: &mut [bool]) {
     }
 }
 
-/// Rows to keep, as stretches of neighbours of one chunk.
+/// The rows to keep, as contiguous ranges within chunks.
 fn spans(order: &[Place], keep: &[bool]) -> Vec<(u32, Range<usize>)> {
     let mut spans: Vec<(u32, Range<usize>)> = Vec::new();
     for (place, _) in order.iter().zip(keep).filter(|(_, keep)| **keep) {
@@ -175,13 +173,13 @@ fn copy(chunks: &[&Rows], spans: &[(u32, Range<usize>)], rows: usize) -> Rows {
     Rows::from_columns(timestamps, ends, lines, copy_columns(chunks, spans, rows)).expect("every span was copied to every column")
 }
 
-/// Bytes of the lines of a stretch of rows.
+/// The byte range of the lines in `span`.
 pub(crate) fn line_span(rows: &Rows, span: &Range<usize>) -> Range<usize> {
     let end_of = |row: usize| if row == 0 { 0 } else { rows.line_ends()[row - 1] as usize };
     end_of(span.start)..end_of(span.end)
 }
 
-/// A column of the merged rows, and the columns of chunks that it is copied from, by chunk.
+/// An output column and its source columns, with their chunk numbers.
 struct Target<'a> {
     name: &'a Arc<str>,
     derived: bool,
@@ -203,7 +201,7 @@ fn targets<'a>(chunks: &[&'a Rows]) -> Vec<Target<'a>> {
     targets
 }
 
-/// For each row of each chunk, its number among the rows that stay.
+/// Maps each row of each chunk to its output row.
 fn new_rows(chunks: &[&Rows], spans: &[(u32, Range<usize>)]) -> Vec<Vec<u32>> {
     let mut new_rows: Vec<Vec<u32>> = chunks.iter().map(|chunk| vec![GONE; chunk.len()]).collect();
     let mut next = 0;
@@ -216,7 +214,7 @@ fn new_rows(chunks: &[&Rows], spans: &[(u32, Range<usize>)]) -> Vec<Vec<u32>> {
     new_rows
 }
 
-/// New row of a row that is left out.
+/// Marks a dropped row.
 const GONE: u32 = u32::MAX;
 
 /// Cost: proportional to the rows, and to the values that are present.
@@ -235,7 +233,7 @@ fn copy_columns(chunks: &[&Rows], spans: &[(u32, Range<usize>)], rows: usize) ->
     columns.collect()
 }
 
-/// Columns with a value in fewer rows than one in so many are copied value by value, not row by row.
+/// Columns with values in fewer than one in this many rows are copied by value instead of by row.
 const FEW: usize = 8;
 
 fn copy_many(target: &Target<'_>, chunks: usize, spans: &[(u32, Range<usize>)]) -> ColumnBuilder {

@@ -1,4 +1,4 @@
-//! Numbers in groups of 64: the smallest, then each number's distance from it in as many bits as the largest distance needs.
+//! Bit-packs numbers in groups of 64: the minimum, then each number's offset from it at the smallest width that fits.
 
 use crate::FormatError;
 use crate::wire::{Reader, put_varint};
@@ -9,7 +9,7 @@ const WIDTH_MAX: u32 = 56;
 /// Zero bytes after the last group, so that 8-byte loads stay inside.
 const PADDING: usize = 8;
 
-/// Appends `values`; their number is kept elsewhere.
+/// Appends `values`. Their count is stored elsewhere.
 pub(crate) fn pack(out: &mut Vec<u8>, values: &[u64]) {
     for group in values.chunks(GROUP) {
         let min = group.iter().copied().min().unwrap_or(0);
@@ -60,7 +60,7 @@ pub(crate) fn unpack(reader: &mut Reader<'_>, count: usize, mut each: impl FnMut
     reader.take(PADDING).map(|_| ())
 }
 
-/// With buffers of a known size no load needs a check.
+/// Fixed-size buffers let the loads skip bounds checks.
 #[inline]
 fn unpack_group(bytes: &[u8; 8 * GROUP + PADDING], min: u64, width: usize, group: &mut [u64; GROUP]) {
     let mask = 1u64.checked_shl(width as u32).map_or(u64::MAX, |beyond| beyond - 1);

@@ -7,7 +7,7 @@ use crate::{Footer, FormatError, Part};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
-/// Every separately stored part of an object, in the order in which they stand.
+/// Every separately stored part of an object, in file order.
 ///
 /// # Errors
 /// When the footer is damaged.
@@ -18,13 +18,13 @@ pub fn parts_of(object: &Bytes) -> Result<Vec<Part>, FormatError> {
     Ok(blocks.chain(pages).chain(footer.digests.map(|digests| digests.part)).chain(Section::ALL.map(Section::part)).collect())
 }
 
-/// The object, of the same version, with the raw bytes of one part changed, every other part as it was, and all lengths, offsets and checksums right.
+/// Changes the raw bytes of one part and fixes up all lengths, offsets and checksums. The version and the other parts are unchanged.
 ///
-/// So tests reach what stands behind the checksums: parts that are intact and make no sense. Changed parts and sections are stored uncompressed;
-/// of lines that are stored as columns, the stored bytes are changed.
+/// This lets tests produce parts with valid checksums and invalid content. Changed parts and sections are stored uncompressed. For columnar
+/// lines, the change applies to the stored bytes.
 ///
 /// # Errors
-/// When the footer or the part is damaged before.
+/// If the footer or the part is already corrupt.
 pub fn rewrite_part(object: &Bytes, part: Part, change: impl FnOnce(&mut Vec<u8>)) -> Result<Bytes, FormatError> {
     let (trailer, footer) = open(object)?;
     let mut rewriter = Rewriter { object, part, change: Some(change), out: MAGIC.to_vec() };
@@ -70,7 +70,7 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
         self.object.get(extent.range().start as usize..extent.range().end as usize).unwrap_or_default()
     }
 
-    /// Appends a part as it is, changed if it is the one.
+    /// Appends a part uncompressed, applying the change if it is the target.
     fn append(&mut self, part: Part, mut raw: Vec<u8>) -> Extent {
         self.change_if(part, &mut raw);
         let (offset, len, crc) = (self.out.len() as u64, raw.len() as u32, crc32fast::hash(&raw));
@@ -96,7 +96,7 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
         Ok(block)
     }
 
-    /// Appends a part as it is stored, unless it is the one.
+    /// Copies a part's stored bytes, applying the change if it is the target.
     fn copy(&mut self, extent: &Extent) -> Result<Extent, FormatError> {
         let stored = self.stored(extent);
         if extent.part == self.part && extent.codec == Codec::Columnar {
@@ -111,7 +111,7 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
         Ok(Extent { offset, ..*extent })
     }
 
-    /// Copies the pages of filters, which then begin where they do now.
+    /// Copies the filter pages and returns their shape with the new offset.
     fn filters(&mut self, footer: &Footer) -> Result<FilterShape, FormatError> {
         let filters = footer.filters.as_ref().map_err(Clone::clone)?;
         let shape = FilterShape { offset: self.out.len() as u64, ..filters.shape().clone() };

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The streams of an object, numbered in label order, and which of them have a label.
+/// An object's streams, numbered in label order, with postings for each label.
 ///
 /// Each `name=value` pair is kept once; a stream is a list of pair numbers, and a pair has a list of stream numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -173,7 +173,6 @@ impl StreamTable {
         self.streams.len()
     }
 
-    /// Whether there is no stream.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -212,7 +211,7 @@ impl StreamTable {
         self.names.iter().map(|name| self.slice(&name.text))
     }
 
-    /// Values of a label name, ascending, and the streams that have each, ascending. Nothing when no stream has the name.
+    /// The values of a label name and the streams with each value, both sorted. Empty if no stream has the name.
     pub fn values(&self, name: &str) -> impl ExactSizeIterator<Item = (&str, &[u32])> {
         let pairs = self.pairs_of(name);
         pairs.map(|pair| (self.slice(&self.pairs[pair as usize].0), self.postings.get(pair as usize)))

@@ -9,16 +9,16 @@ pub(crate) const MAGIC: [u8; 8] = *b"SKALDOBJ";
 pub(crate) const VERSION: u32 = 3;
 /// Oldest format version read here.
 const OLDEST_VERSION: u32 = 2;
-/// Bits of the first section's offset; above them stand the codecs of the sections, four bits each.
+/// Width of the first section's offset. The bits above it hold the sections' codecs, four bits each.
 const OFFSET_BITS: u32 = 48;
 const SECTIONS: usize = 4;
 
-/// A section at the end of an object, in the order in which they stand. All but the first are the footer.
+/// The sections at the end of an object, in file order. All but the first form the footer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Section {
     /// Labels of the streams.
     Streams = 0,
-    /// Who wrote what.
+    /// The object's origin and summary.
     Info = 1,
     /// Blocks, their columns and runs.
     Directory = 2,
@@ -39,7 +39,7 @@ impl Section {
     }
 }
 
-/// The last bytes of an object: where its sections stand, and their checksums.
+/// The last bytes of an object, with the locations and checksums of its sections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Trailer {
     version: u32,
@@ -76,7 +76,7 @@ impl Trailer {
     /// Reads the trailer of an object of `object_len` bytes from its last bytes, at least [`Trailer::LEN`] of them.
     ///
     /// # Errors
-    /// When this is no data object, is damaged, was cut short, or has another version.
+    /// If the input is not a data object, is corrupt or truncated, or has an unsupported version.
     pub fn parse(tail: &[u8], object_len: u64) -> Result<Self, FormatError> {
         let too_short = FormatError::TooShort { len: object_len.min(tail.len() as u64) };
         let bytes: &[u8; Self::LEN] = tail.last_chunk().ok_or(too_short.clone())?;
@@ -124,12 +124,12 @@ impl Trailer {
         self.section(section).reader(raw).of_version(self.version)
     }
 
-    /// Where a section stands.
+    /// A section's location.
     pub fn section(&self, section: Section) -> &Extent {
         &self.sections[section as usize]
     }
 
-    /// Where the footer stands: all sections but the stream table, which stands right before it.
+    /// The footer's byte range: all sections except the stream table, which directly precedes it.
     pub fn footer_range(&self) -> Range<u64> {
         self.section(Section::Info).offset..self.section(Section::Filters).range().end
     }

@@ -8,7 +8,7 @@ use crate::{Decoder, Footer, FormatError, Part};
 use bytes::Bytes;
 use skald_model::Rows;
 
-/// Reads every part of an object and names each that is damaged or disagrees with another; nothing for a sound object.
+/// Reads every part of an object and reports each one that is corrupt or inconsistent. Empty for a valid object.
 pub fn verify_object(object: &Bytes) -> Vec<FormatError> {
     let mut found = Vec::new();
     if !object.starts_with(&MAGIC) {
@@ -29,7 +29,7 @@ pub fn verify_object(object: &Bytes) -> Vec<FormatError> {
     found
 }
 
-/// Without a whole footer only the sections can be told apart.
+/// Without a valid footer, only the sections can be checked.
 fn verify_sections(object: &Bytes, trailer: &Trailer, found: &mut Vec<FormatError>) {
     for section in Section::ALL {
         let extent = trailer.section(section);
@@ -82,7 +82,7 @@ fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut 
     }
 }
 
-/// The digests of hours as raw bytes, if there are any and they are sound.
+/// The raw hourly digests, if present and intact.
 fn verify_digests(object: &Bytes, footer: &Footer, found: &mut Vec<FormatError>) -> Option<(Extent, Vec<u8>)> {
     let extent = footer.digests?;
     match extent.open(slice(object, extent.range()), &mut Unpacker::new()) {
@@ -94,7 +94,7 @@ fn verify_digests(object: &Bytes, footer: &Footer, found: &mut Vec<FormatError>)
     }
 }
 
-/// Rows of all pages, end to end, if every page is sound.
+/// The concatenated rows of all pages, if every page is intact.
 fn verify_pages(object: &Bytes, filters: &FilterIndex, found: &mut Vec<FormatError>) -> Option<Vec<u8>> {
     let (mut rows, mut sound) = (Vec::new(), true);
     for page in 0..filters.pages() {
@@ -132,7 +132,7 @@ fn verify_block(object: &Bytes, block: &BlockEntry, decoder: &mut Decoder) -> Re
     Ok(rows)
 }
 
-/// Whether every gram of the block is in the filters; more may be.
+/// Whether the filters contain every gram of the block. Extra bits are allowed.
 fn has_all_grams(shape: &FilterShape, pages: &[u8], block: &BlockEntry, rows: &Rows) -> bool {
     let bits = block_bits(rows, block.number, shape);
     let set = |row: &usize| bits[row / 64] >> (row % 64) & 1 == 1;

@@ -1,4 +1,4 @@
-//! Digests of the rows of each stream in each hour of event time, by which copies of the same rows are known without reading them.
+//! Row digests per stream and hour of event time. They identify replicas without reading the rows.
 
 use crate::wire::{Reader, put_varint};
 use crate::{FormatError, ObjectInfo, PART_RAW_MAX, RowDigest, RowHasher};
@@ -8,7 +8,7 @@ use std::ops::Range;
 const HOUR_NS: i64 = 3_600_000_000_000;
 const HOURS: u8 = 24;
 
-/// Number and digest of the rows that each stream of an object has in each hour of its day.
+/// An object's row count and digest for each stream and hour.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WindowDigests {
     /// Where the windows of each stream end.
@@ -38,7 +38,7 @@ impl WindowDigests {
         Ok(WindowDigests { ends, windows })
     }
 
-    /// Hours of the day in which a stream has rows, ascending, and the digest of these. Panics when there is no such stream.
+    /// The hours in which a stream has rows, in order, with their digests. Panics if there is no such stream.
     pub fn of(&self, stream: u32) -> &[(u8, RowDigest)] {
         let start = if stream == 0 { 0 } else { self.ends[stream as usize - 1] };
         &self.windows[start as usize..self.ends[stream as usize] as usize]
@@ -49,7 +49,6 @@ impl WindowDigests {
         self.ends.len()
     }
 
-    /// Whether there is no stream.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
@@ -60,7 +59,7 @@ impl WindowDigests {
     }
 }
 
-/// Digests the rows of an object as they come, in about the bytes that the digests take in it.
+/// Computes an object's digests incrementally, in about as much memory as their stored size.
 pub(crate) struct Digester {
     hasher: RowHasher,
     day: Day,
@@ -103,7 +102,7 @@ impl Digester {
         }
     }
 
-    /// The section of digests; nothing where it would be larger than a part can be.
+    /// The digests section, or `None` if it would exceed the maximum part size.
     pub(crate) fn finish(mut self) -> Option<Vec<u8>> {
         self.end_stream();
         self.heads.append(&mut self.sums);
@@ -111,7 +110,7 @@ impl Digester {
     }
 }
 
-/// Cuts `rows` of sorted `times`, all of `day`, by the hour.
+/// Splits `rows` by hour. `times` must be sorted and within `day`.
 pub(crate) fn by_hour(times: &[i64], day: Day, rows: Range<usize>) -> impl Iterator<Item = (u8, Range<usize>)> {
     let (midnight, mut left) = (day.start(), rows);
     std::iter::from_fn(move || {

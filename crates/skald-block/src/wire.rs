@@ -10,7 +10,7 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Appends a signed number, small ones of either sign short.
+/// Appends a zigzag-encoded varint.
 pub(crate) fn put_signed(out: &mut Vec<u8>, value: i64) {
     put_varint(out, ((value << 1) ^ (value >> 63)) as u64);
 }
@@ -21,7 +21,7 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Takes values off the front of a part; every failure names the part.
+/// Reads values from a part. Every error names the part.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
     part: Part,
@@ -30,7 +30,7 @@ pub(crate) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads `bytes`, which are `part` and stand at `offset` in the object.
+    /// `offset` is the position of `part` in the object.
     pub(crate) fn new(bytes: &'a [u8], part: Part, offset: u64) -> Self {
         Reader { rest: bytes, part, offset, version: VERSION }
     }
@@ -49,7 +49,7 @@ impl<'a> Reader<'a> {
         FormatError::UnknownField { part: self.part, tag }
     }
 
-    /// A reader of the next `bytes`.
+    /// A reader over the next length-prefixed byte string.
     pub(crate) fn nested(&mut self) -> Result<Reader<'a>, FormatError> {
         let bytes = self.bytes()?;
         Ok(Reader { rest: bytes, ..*self })
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
         if value > max as u64 { Err(self.malformed(what)) } else { Ok(value as usize) }
     }
 
-    /// A number of things that take at least one byte each, so that it is safe to reserve room for them.
+    /// Reads a count of items of at least one byte each. It is checked against the remaining input, so it is safe to allocate for.
     pub(crate) fn count(&mut self) -> Result<usize, FormatError> {
         self.at_most(self.rest.len(), "a count passes the bytes there are")
     }

@@ -13,21 +13,21 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Digests of hours are left out where they have more bytes than this, and more than this share of an object: streams of a few rows each are compared as fast
-/// without them.
+/// Hourly digests are omitted if they exceed both this size and the following share of the object. Streams with few rows are compared just
+/// as fast without them.
 const DIGESTS_SMALL: usize = 64 << 10;
 const DIGESTS_SHARE: usize = 50;
 
-/// How an object is written. Readers need not know.
+/// Encoding options. Readers do not need to know them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterOptions {
     /// zstd level. Higher is smaller and slower.
     pub level: i32,
-    /// Raw line bytes of a block, at most [`BLOCK_LINE_BYTES`]. Smaller skips more precisely and costs directory and filters.
+    /// Raw line bytes per block, at most [`BLOCK_LINE_BYTES`]. Smaller blocks allow finer skipping but enlarge the directory and filters.
     pub block_bytes: usize,
-    /// Raw line bytes of a frame. Smaller reads less for a few lines and compresses worse.
+    /// Raw line bytes per frame. Smaller frames are cheaper for reading a few lines but compress worse.
     pub frame_bytes: usize,
-    /// Whether the lines of a block are stored as columns, in one frame, where that pays. Slower to write, smaller, and faster to query.
+    /// Whether to store a block's lines as one columnar frame when that is worthwhile. Slower to write, but smaller and faster to query.
     pub columnar: bool,
 }
 
@@ -49,17 +49,14 @@ impl Default for WriterOptions {
 pub struct EncodedObject {
     /// The whole object.
     pub bytes: Bytes,
-    /// What it holds.
     pub summary: ObjectSummary,
-    /// Streams in it.
     pub stream_count: usize,
-    /// Blocks in it.
     pub block_count: usize,
 }
 
-/// Writes one data object, stream by stream. Equal input gives equal bytes.
+/// Writes one data object, stream by stream. The output is deterministic.
 ///
-/// Beside the output it holds one block, 32 KiB of filter per finished block, and 18 bytes for each stream and hour.
+/// Memory: the output, one block, 32 KiB of filter per finished block, and 18 bytes per stream and hour.
 pub struct ObjectWriter {
     info: ObjectInfo,
     opened: Option<Timestamp>,
@@ -80,7 +77,7 @@ pub struct ObjectWriter {
 }
 
 impl ObjectWriter {
-    /// Begins an object. Options beyond what the format allows are brought into its bounds.
+    /// Starts an object. Sizes in `options` are clamped to the format's limits.
     ///
     /// # Errors
     /// When a text or list in `info` is too long, or the compression level is unknown.
@@ -106,13 +103,13 @@ impl ObjectWriter {
         })
     }
 
-    /// Says when the generation was opened, of several the first. Numbers of generations compare on one disk only, this everywhere.
+    /// Records when the earliest source generation was opened. Unlike generation numbers, this is comparable across disks.
     #[must_use]
     pub fn opened_at(self, opened: Option<Timestamp>) -> Self {
         ObjectWriter { opened, ..self }
     }
 
-    /// Says that all deletes up to this number were applied to the rows; 0 is none.
+    /// Records that all deletes up to this number have been applied; 0 for none.
     #[must_use]
     pub fn without_deleted(self, deletes: u64) -> Self {
         ObjectWriter { deletes, ..self }
@@ -121,8 +118,8 @@ impl ObjectWriter {
     /// Adds all rows of a stream, sorted by time; streams come in ascending label order. A stream without rows is left out.
     ///
     /// # Errors
-    /// When streams or rows are out of order, a column comes twice, a row is of another day or too large. Nothing of the stream was added then, unless the
-    /// error is [`EncodeError::Compress`]; the object is of no use after that.
+    /// If streams or rows are out of order, a column is duplicated, or a row is too large or from another day. Nothing is added in those
+    /// cases. After [`EncodeError::Compress`], the writer is unusable.
     pub fn add_stream(&mut self, labels: &Labels, rows: &Rows) -> Result<(), EncodeError> {
         if self.streams.last() == Some(labels) {
             return Err(EncodeError::StreamOrder { labels: labels.clone() });
@@ -130,8 +127,8 @@ impl ObjectWriter {
         self.add_rows(labels, rows)
     }
 
-    /// As [`ObjectWriter::add_stream`], but further rows of the stream that was added last are taken too. However a stream is cut, the object is the
-    /// same, unless blocks end for having very many metadata names: names that two pieces of a block share are counted twice.
+    /// Like [`ObjectWriter::add_stream`], but also accepts more rows for the last stream. How a stream is split does not affect the output,
+    /// unless blocks reach the limit on metadata names: a name shared by two pieces of a block counts twice.
     ///
     /// # Errors
     /// As [`ObjectWriter::add_stream`]; also when rows begin before the last row of the stream.
@@ -140,7 +137,7 @@ impl ObjectWriter {
         self.add_span(labels, rows, &mut RowWeights::new(rows), 0..rows.len())
     }
 
-    /// Adds some rows of a stream; no column comes twice.
+    /// Adds a range of a stream's rows. The columns must be unique.
     pub(crate) fn add_span(
         &mut self,
         labels: &Labels,
@@ -175,7 +172,7 @@ impl ObjectWriter {
         }
         self.digester.end_stream();
         self.streams.push(labels.clone());
-        // A stream rather begins a block than ends one that is nearly full.
+        // Start a new stream in a fresh block if the current one is nearly full.
         if !self.open.is_empty() && self.open.line_bytes() >= self.options.block_bytes / 8 * 7 {
             self.write_block()?;
         }
@@ -227,10 +224,10 @@ impl ObjectWriter {
         self.out.len()
     }
 
-    /// Writes what is left, the filters and the footer.
+    /// Writes the last block, the filters and the footer.
     ///
     /// # Errors
-    /// [`EncodeError::Empty`] without any row; or when a section passes what the format can hold.
+    /// [`EncodeError::Empty`] if there are no rows, or another error if a section exceeds the format's limits.
     pub fn finish(mut self) -> Result<EncodedObject, EncodeError> {
         if !self.open.is_empty() {
             self.write_block()?;

@@ -1,4 +1,4 @@
-//! What the long tests of damaged objects rely on (`skald-fuzz` has these), and damage that is known by name.
+//! Tests of specific kinds of corruption, and of the assumptions behind the long corruption tests in `skald-fuzz`.
 
 use bytes::Bytes;
 use skald_block::{FormatError, ObjectInfo, ObjectWriter, Part, Trailer, WriterOptions, parts_of, rewrite_part, verify_object};

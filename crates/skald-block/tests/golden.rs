@@ -1,4 +1,4 @@
-//! Objects kept in `tests/golden` pin the format: they are written byte by byte as they stand there, and read.
+//! The objects in `tests/golden` pin the format: the writer must reproduce them byte for byte, and the reader must read them.
 //!
 //! `SKALD_WRITE_GOLDEN=1 cargo test -p skald-block --test golden` writes them anew; do that only together with a new format version, or after a
 //! change to how (not what) is written that `docs/formats/data-object.md` records.
@@ -83,7 +83,7 @@ fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
 }
 
-/// Checks that the writer makes the bytes that are kept.
+/// Checks that the writer reproduces the golden file.
 #[track_caller]
 fn check_written(name: &str, streams: &[(Labels, Rows)], columnar: bool) {
     let written = write(streams, columnar);

@@ -1,4 +1,4 @@
-//! Whole objects: what goes in comes out, and damage is found.
+//! Round-trip and corruption tests for whole objects.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -205,7 +205,7 @@ fn empty_lines_and_many_rows_fit() {
     assert_eq!(verify_object(&object.bytes), []);
 }
 
-/// Rows each of which has the names that `names` gives for its number.
+/// Rows with the metadata names that `names` returns for each row number.
 fn rows_with_names<const N: usize>(count: u32, names: impl Fn(u32) -> [u32; N]) -> Rows {
     let mut builder = RowsBuilder::default();
     for row in 0..count {

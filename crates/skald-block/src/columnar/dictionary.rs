@@ -1,23 +1,23 @@
-//! Chooses the words of a column: a value stays as it is where that takes fewer bits than its numbers do.
+//! Builds a column's dictionary. A value is stored verbatim if that is smaller than a pattern with numbers.
 
 use super::numbers::{self, Coding};
 use super::{END, pattern};
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
-/// A field with no more values than these has no patterns, so that queries look at each value once.
+/// A field with at most this many distinct values gets no patterns, so that queries evaluate each value once.
 const FIELD_WORDS: usize = 32;
-/// Fewer values than these do not pay for a pattern.
+/// Minimum number of values worth a pattern.
 const PATTERN_VALUES_MIN: usize = 4;
-/// What a compressed word takes beyond the bits of its digits, about.
+/// Approximate size of a compressed word, excluding its digits.
 const WORD_BITS: usize = 12;
 
-/// Distinct texts, numbered in the order in which they came.
+/// Distinct strings, numbered by first appearance.
 pub(super) struct Distinct<'a> {
     pub(super) texts: Vec<&'a [u8]>,
-    /// How often each came.
+    /// Occurrences of each string.
     pub(super) counts: Vec<u32>,
-    /// The number of every text that came.
+    /// The number assigned to each input string.
     pub(super) ids: Vec<u32>,
 }
 
@@ -38,7 +38,7 @@ impl<'a> Distinct<'a> {
         Distinct { texts, counts, ids }
     }
 
-    /// The same in the order in which they are best stored: those whose numbers fit a byte are the frequent ones, and similar texts are neighbours.
+    /// Reorders for storage: frequent strings get the one-byte numbers, and similar strings are adjacent.
     pub(super) fn sorted(self) -> Self {
         let mut order: Vec<usize> = (0..self.texts.len()).collect();
         order.sort_by_key(|id| Reverse(self.counts[*id]));
@@ -57,7 +57,7 @@ impl<'a> Distinct<'a> {
 
 /// A column, ready to be written.
 pub(super) struct Dictionary {
-    /// Words, each with [`END`] behind it.
+    /// The words, each terminated by [`END`].
     pub(super) text: Vec<u8>,
     pub(super) words: usize,
     pub(super) ids: Vec<u32>,
@@ -84,7 +84,7 @@ impl Dictionary {
     }
 }
 
-/// The patterns of values, end to end. Letters become holes only where few values agree in them.
+/// The concatenated patterns of `values`. Hex letters become holes only if few values share the decimal pattern.
 fn masked(values: &[&[u8]]) -> Vec<u8> {
     let mut masked = Vec::new();
     values.iter().for_each(|value| pattern::mask_decimal(&mut masked, value));
@@ -103,7 +103,7 @@ fn cut_like<'a>(mut bytes: &'a [u8], values: &[&[u8]]) -> impl ExactSizeIterator
     values.iter().map(move |value| bytes.split_off(..value.len()).expect("a pattern is as long as its value"))
 }
 
-/// Of the values of a pattern, in the order of their rows, those that do not pay for a word of their own.
+/// Filters a pattern's values, given in row order, to those not worth their own word.
 fn cheaper_as_numbers(pattern: &[u8], mut group: Vec<usize>, values: &Distinct<'_>) -> Vec<usize> {
     let (all, mut bits) = (group.len(), 0);
     for holes in pattern::holes(pattern) {
@@ -112,13 +112,13 @@ fn cheaper_as_numbers(pattern: &[u8], mut group: Vec<usize>, values: &Distinct<'
     let bits = bits / all;
     group.retain(|id| {
         let count = values.counts[*id] as usize;
-        // As a word its digits are stored once, and each row takes some bits to name it.
+        // A word stores its digits once, but each row needs some bits to refer to it.
         count == 1 || count * bits <= WORD_BITS + bits + count * ((all / count).ilog2() as usize + 1)
     });
     if group.len() < PATTERN_VALUES_MIN { Vec::new() } else { group }
 }
 
-/// Pattern by pattern, the sequences that fill its holes.
+/// Encodes the number sequences that fill each pattern's holes.
 fn numbers_of(words: &Distinct<'_>, values: &[&[u8]]) -> Vec<u8> {
     let mut groups: Vec<_> = words.texts.iter().map(|word| pattern::holes(word).next().map(|_| Vec::new())).collect();
     for (value, id) in values.iter().zip(&words.ids) {

@@ -1,4 +1,4 @@
-//! Lines to a frame of columns.
+//! Encodes lines as a columnar frame.
 
 use super::dictionary::{Dictionary, Distinct};
 use super::piece::PieceWriter;
@@ -9,9 +9,9 @@ use crate::wire::{put_bytes, put_varint};
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
-/// Longer dictionaries of fields are pieces of their own, so that readers of other fields need not decompress them.
+/// Larger field dictionaries are stored as separate pieces, so that readers of other fields need not decompress them.
 const FIELD_TEXT_IN_HEAD_MAX: usize = 1024;
-/// Values that a column of its own needs: tokens of text, and fields, which queries ask for by name.
+/// Minimum number of values for a separate column: for text tokens, and for fields, which queries select by name.
 const TOKENS_MIN: usize = 128;
 const FIELDS_MIN: usize = 16;
 
@@ -29,7 +29,7 @@ pub(super) struct Shape<'a> {
     pub(super) columns: Vec<u8>,
 }
 
-/// Encodes lines that stand end to end; `None` where they pass a bound of the format.
+/// Encodes concatenated lines. `None` if they exceed a limit of the format.
 pub(super) fn encode(lines: &[u8], ends: &[u32], packer: &mut Packer) -> Option<Encoded> {
     if lines.len() > BLOCK_LINE_BYTES || lines.iter().fold(0, |max, byte| max.max(*byte)) >= MARKER_MIN {
         return None;
@@ -58,7 +58,7 @@ fn cut<'a>(bytes: &'a [u8], ends: &[u32]) -> impl ExactSizeIterator<Item = &'a [
     ends.iter().map(move |end| &bytes[std::mem::replace(&mut start, *end) as usize..*end as usize])
 }
 
-/// The shape of each line behind the number of its syntax, where each ends, and all values.
+/// Returns each line's shape prefixed with its syntax number, the shapes' end offsets, and all values.
 fn split_lines<'a>(lines: &'a [u8], ends: &[u32]) -> (Vec<u8>, Vec<u32>, Vec<&'a [u8]>) {
     let (mut texts, mut text_ends, mut values, mut slots) = (Vec::with_capacity(lines.len()), Vec::new(), Vec::new(), Vec::new());
     for line in cut(lines, ends) {
@@ -76,7 +76,7 @@ fn split_lines<'a>(lines: &'a [u8], ends: &[u32]) -> (Vec<u8>, Vec<u32>, Vec<&'a
     (texts, text_ends, values)
 }
 
-/// Gives the kinds of values that come most often a column each. All others share the last one.
+/// Gives each of the most frequent kinds of value its own column. The rest share the last column.
 fn assign_columns<'a>(rows: &Distinct<'a>) -> Vec<Shape<'a>> {
     let shape = |text: &&'a [u8]| Shape { syntax: Syntax::numbered(text[0]), text: &text[1..], columns: Vec::new() };
     let mut shapes: Vec<Shape<'a>> = rows.texts.iter().map(shape).collect();

@@ -9,11 +9,11 @@ use crate::wire::Reader;
 use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry};
 use std::rc::Rc;
 
-/// The lines of a frame that is stored as columns. Rows count from the first of the frame.
+/// The lines of a columnar frame. Row numbers are relative to the frame.
 pub struct ColumnarFrame<'a> {
     pub(super) extent: Extent,
     pub(super) unpacker: &'a mut Unpacker,
-    /// The head, and behind it every other text that lines are put together from.
+    /// The head, followed by all other text that lines are assembled from.
     pub(super) texts: Vec<u8>,
     pub(super) shapes: Rc<Shapes>,
     /// The shape of each row.
@@ -60,7 +60,7 @@ impl<'a> ColumnarFrame<'a> {
         Ok(frame)
     }
 
-    /// Sets the lengths of columns: exactly what the rows take of each.
+    /// Computes each column's length from the rows' shapes.
     fn count_values(&mut self) -> Option<()> {
         let mut values = 0;
         for (shape, rows) in counts(&self.rows, self.shapes.list.len()).into_iter().enumerate() {
@@ -69,11 +69,11 @@ impl<'a> ColumnarFrame<'a> {
                 values += u64::from(rows);
             }
         }
-        // Each value has a byte, or one in front of it.
+        // Each value accounts for at least one byte: its own or the one before it.
         (values <= u64::from(self.extent.raw_len)).then_some(())
     }
 
-    /// Where the words of a column stand among the texts, each with its end marker.
+    /// Loads a column's words, with their end markers, and returns their span in `texts`.
     pub(super) fn load_text(&mut self, column: usize) -> Result<Span, FormatError> {
         let piece = match self.columns[column].text {
             Words::Open(text) => return Ok(text),
@@ -122,7 +122,7 @@ impl<'a> Column<'a> {
     }
 }
 
-/// How often each of so many words comes.
+/// Counts the occurrences of each id below `words`.
 pub(super) fn counts(ids: &[u16], words: usize) -> Vec<u32> {
     let mut counts = vec![0; words];
     add_counts(ids, &mut counts);
@@ -133,7 +133,7 @@ pub(super) fn counts(ids: &[u16], words: usize) -> Vec<u32> {
 pub(super) fn add_counts(ids: &[u16], counts: &mut [u32]) {
     match counts {
         [only] => *only += ids.len() as u32,
-        // A pass for each word compares many numbers at a time, and none waits for the count before it.
+        // One pass per word vectorises and avoids dependencies between increments.
         few if few.len() <= 12 && ids.len() >= 64 => {
             let count = |ids: &[u16], word| u32::from(ids.iter().map(|id| u16::from(*id == word)).sum::<u16>());
             few.iter_mut().zip(0..).for_each(|(all, word)| *all += ids.chunks(1 << 15).map(|ids| count(ids, word)).sum::<u32>());
@@ -142,13 +142,13 @@ pub(super) fn add_counts(ids: &[u16], counts: &mut [u32]) {
     }
 }
 
-/// Follows the rows in their order, and knows at which value each column then stands.
+/// Walks the rows in order, tracking the current position in each column.
 pub(super) struct Cursor<'s> {
     shapes: &'s Shapes,
     rows: &'s [u16],
     row: usize,
     next: [u32; COLUMNS_MAX],
-    /// By slot of the last row, the place of its value in its column.
+    /// For each slot of the last row, its value's index in the column.
     places: Vec<u32>,
 }
 
@@ -157,7 +157,7 @@ impl<'s> Cursor<'s> {
         Cursor { shapes, rows, row: 0, next: [0; COLUMNS_MAX], places: Vec::new() }
     }
 
-    /// Goes on to a row. By slot of its shape, the place of the value in its column.
+    /// Advances to `row`. Returns each slot's value index in its column.
     pub(super) fn places(&mut self, row: usize) -> &[u32] {
         let Cursor { shapes, next, .. } = self;
         let mut pass = |shape, rows: u32| shapes.slots_of(shape).iter().for_each(|slot| next[usize::from(slot.column)] += rows);

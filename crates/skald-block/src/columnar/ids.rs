@@ -1,4 +1,4 @@
-//! Which shape each row has, and which word each value of a column.
+//! Encodes the shape id of each row and the word id of each column value.
 
 use super::numbers::{BitWriter, load};
 use super::piece::{Body, Piece, PieceWriter};
@@ -6,7 +6,7 @@ use crate::extent::Unpacker;
 use crate::wire::Reader;
 use crate::{Extent, FormatError};
 
-/// Writes numbers below `words`: bit-packed, or at a width that fills bytes evenly where zstd makes less of that.
+/// Writes ids below `words`, either tightly bit-packed or, if zstd makes that smaller, at a power-of-two width.
 pub(super) fn put(out: &mut PieceWriter<'_>, ids: &[u32], words: usize) {
     if words < 2 {
         return;
@@ -30,7 +30,7 @@ pub(super) fn put(out: &mut PieceWriter<'_>, ids: &[u32], words: usize) {
     }
 }
 
-/// In place of a width: a byte for each number. It is 255 for those from 255 up, which follow at the end with two bytes each.
+/// A special width meaning one byte per id. Ids from 255 up are written as 255, and follow at the end in two bytes each.
 const ESCAPED: u8 = 0;
 
 fn escaped(ids: &[u32]) -> Vec<u8> {
@@ -52,7 +52,7 @@ impl<'a> StoredIds<'a> {
         Ok(StoredIds { words, width, piece })
     }
 
-    /// Exactly `count` numbers, each that of a word.
+    /// Decodes exactly `count` valid word ids.
     pub(super) fn open(&self, count: usize, frame: &Extent, unpacker: &mut Unpacker) -> Result<Vec<u16>, FormatError> {
         let raw = self.piece.open(frame, unpacker)?;
         let ids = match self.width {

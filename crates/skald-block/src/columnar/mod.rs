@@ -1,11 +1,12 @@
 //! Lines stored as columns: the codec of frames in merged objects.
 //!
-//! A line is a **shape**, its static text with *slots*, and a value for each slot. In JSON and logfmt the slots are the values of fields, in other
-//! text the tokens that have a digit. Values of one field, or behind the same text, form a **column**: a dictionary of **words**, and a word number
-//! for each value. A word is a value that comes often, or a **pattern**: a value with *holes* for digits, which are stored as numbers.
+//! A line is a **shape** (its static text with *slots*) plus a value for each slot. In JSON and logfmt the slots are field values; in other
+//! text they are the tokens that contain a digit. Values of the same field, or after the same text, form a **column**: a dictionary of
+//! **words** and a word number per value. A word is either a frequent value or a **pattern**: a value with *holes* for digits, which are
+//! stored as numbers.
 //!
-//! Shapes and words are a small part of the text. [`ColumnarFrame`] searches them instead of the lines, and puts together only the rows, or only the
-//! fields, that a reader asks for. The byte layout is in `docs/formats/columnar-lines.md`.
+//! Shapes and words are much smaller than the text. [`ColumnarFrame`] searches them instead of the lines, and assembles only the requested
+//! rows or fields. The byte layout is in `docs/formats/columnar-lines.md`.
 
 mod dictionary;
 mod encode;
@@ -32,7 +33,7 @@ pub use render::Text;
 pub use syntax::Syntax;
 pub(crate) use writer::ColumnarWriter;
 
-/// Bytes from this one up are markers. UTF-8 has none of them; a frame whose lines have one is stored as text.
+/// Bytes from this value up are markers. They never occur in UTF-8; lines that contain one make the frame fall back to text.
 const MARKER_MIN: u8 = 0xFB;
 /// A hole for one of `0-9A-F`.
 const UPPER_HEX: u8 = 0xFB;
@@ -45,12 +46,12 @@ const END: u8 = 0xFE;
 /// Stands for a value in a shape.
 const SLOT: u8 = 0xFF;
 
-/// Most columns of a frame.
+/// Maximum number of columns per frame.
 const COLUMNS_MAX: usize = 256;
-/// Most shapes of a frame, and most words of a column.
+/// Maximum number of shapes per frame, and of words per column.
 const WORDS_MAX: usize = 1 << 16;
 
-/// Most bytes that head and pieces of a frame may have together once they are decompressed.
+/// Maximum decompressed size of a frame's head and pieces together.
 fn unpacked_max(line_bytes: usize) -> usize {
     2 * line_bytes + 1024
 }

@@ -1,18 +1,18 @@
-//! Sequences of numbers below 2^54, each in the code that makes it shortest.
+//! Encodes sequences of numbers below 2^54, choosing the shortest code for each.
 
 use crate::FormatError;
 use crate::wire::{Reader, put_bytes, put_varint};
 
-/// Most bits that one 8-byte load holds at any bit offset.
+/// The widest value that an 8-byte load covers at any bit offset.
 const WIDTH_MAX: u32 = 56;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Code {
-    /// Distances from the base, all of one width.
+    /// Fixed-width offsets from the base.
     Fixed = 0,
-    /// Steps upwards from number to number. Small ones are short.
+    /// Variable-length, non-negative deltas.
     Rising = 1,
-    /// The same, with the sign of a step in its lowest bit.
+    /// Variable-length deltas with the sign in the lowest bit.
     Steps = 2,
 }
 
@@ -25,7 +25,7 @@ pub(super) struct Coding {
 }
 
 impl Coding {
-    /// The best coding of at least one number, and the bits that they take in it.
+    /// The best coding for a non-empty sequence, and its size in bits.
     pub(super) fn best(numbers: &[u64]) -> (Coding, usize) {
         let (min, max) = numbers.iter().fold((u64::MAX, 0), |(min, max), number| (min.min(*number), max.max(*number)));
         let saved = numbers.len() * (bit_len(max) - bit_len(max - min)) as usize;
@@ -38,7 +38,7 @@ impl Coding {
         let bits = |width| lens().map(|len| by_len[len as usize] * step_bits(len, width)).sum::<usize>();
         let (stepped_bits, width) = lens().map(|width| (bits(width), width)).min().unwrap_or_default();
         let fixed_bits = numbers.len() * fixed.width as usize;
-        // Steps are slower to read, and have a longer head.
+        // Deltas are slower to read and have a longer header.
         if stepped_bits + stepped_bits / 32 + 32 < fixed_bits { (Coding { width, ..stepped }, stepped_bits) } else { (fixed, fixed_bits) }
     }
 
@@ -59,7 +59,7 @@ fn step_bits(len: u32, width: u32) -> usize {
     (if len <= width { 1 + width } else { 2 * len - width }) as usize
 }
 
-/// Appends at least one number; how many is kept elsewhere.
+/// Appends a non-empty sequence. Its length is stored elsewhere.
 pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
     let (coding @ Coding { code, width, base }, _) = Coding::best(numbers);
     out.push((code as u8) << 6 | width as u8);
@@ -93,7 +93,7 @@ impl<'a> Sequence<'a> {
         Ok(Sequence { coding: Coding { code, width, base }, bits })
     }
 
-    /// Sets `out` to the numbers at `places`, which ascend.
+    /// Sets `out` to the numbers at the ascending indices `places`.
     pub(super) fn read(&self, places: impl Iterator<Item = usize>, out: &mut Vec<u64>) {
         let Coding { code, width, base } = self.coding;
         out.clear();
@@ -115,7 +115,7 @@ impl<'a> Sequence<'a> {
     }
 }
 
-/// `width` bits from `bit` on; zeros behind the end.
+/// Reads `width` bits at offset `bit`. Bits past the end are zero.
 #[inline]
 pub(super) fn load(bytes: &[u8], bit: usize, width: u32) -> u64 {
     let word = match bytes.get(bit / 8..bit / 8 + 8) {

@@ -2,10 +2,10 @@
 
 use super::{DECIMAL, LOWER_HEX, MARKER_MIN, UPPER_HEX};
 
-/// Most digits of a number, so that it stays below 2^54.
+/// Maximum digits per number, which keeps it below 2^54.
 const DECIMAL_DIGITS_MAX: usize = 16;
 const HEX_DIGITS_MAX: usize = 8;
-/// Fewer hex digits than these are more likely a word than an id.
+/// A shorter run of hex digits is more likely a word than an id.
 const HEX_RUN_MIN: usize = 6;
 
 /// Appends `value` with a hole for each decimal digit.
@@ -13,7 +13,7 @@ pub(super) fn mask_decimal(out: &mut Vec<u8>, value: &[u8]) {
     out.extend(value.iter().map(|byte| if byte.is_ascii_digit() { DECIMAL } else { *byte }));
 }
 
-/// Makes hex holes of the ids and UUIDs in a pattern that has decimal holes.
+/// Turns ids and UUIDs into hex holes, in a pattern that already has decimal holes.
 pub(super) fn mask_hex(pattern: &mut [u8]) {
     for (hole, letters) in [(LOWER_HEX, b'a'..=b'f'), (UPPER_HEX, b'A'..=b'F')] {
         for run in pattern.split_mut(|byte| !matches!(*byte, DECIMAL | b'-') && !letters.contains(byte)) {
@@ -27,12 +27,13 @@ pub(super) fn mask_hex(pattern: &mut [u8]) {
 /// The holes of a pattern that one number fills.
 pub(super) struct Holes {
     kind: u8,
-    /// The place of the lowest digit first.
+    /// Digit positions, least significant first.
     places: [u32; DECIMAL_DIGITS_MAX],
     len: usize,
 }
 
-/// The numbers of a pattern, from its end. One takes holes of one kind with at most one byte between them, so that `12:30:59.250` is one number.
+/// Groups a pattern's holes into numbers, starting at the end. A number spans holes of one kind with at most one byte between them, so
+/// `12:30:59.250` is one number.
 pub(super) fn holes(pattern: &[u8]) -> impl Iterator<Item = Holes> {
     let mut places = (0..pattern.len()).rev().filter(|at| pattern[*at] >= MARKER_MIN).peekable();
     std::iter::from_fn(move || {
@@ -49,14 +50,14 @@ pub(super) fn holes(pattern: &[u8]) -> impl Iterator<Item = Holes> {
 }
 
 impl Holes {
-    /// The number that a value of the pattern has here.
+    /// Extracts the number in these holes from `value`.
     pub(super) fn read(&self, value: &[u8]) -> u64 {
         let radix = if self.kind == DECIMAL { 10 } else { 16 };
         let digit = |byte: u8| u64::from((byte & 15) + 9 * (byte >> 6));
         self.places[..self.len].iter().rev().fold(0, |number, at| number * radix + digit(value[*at as usize]))
     }
 
-    /// Writes a number into each copy of the pattern. The copies stand end to end and have `len` bytes each.
+    /// Writes a number into each copy of the pattern. The copies are contiguous and `len` bytes each.
     pub(super) fn fill(&self, copies: &mut [u8], len: usize, numbers: &[u64]) {
         const EIGHT_DIGITS: u64 = 100_000_000;
         let (low, high) = self.places[..self.len].split_at(self.len.min(8));
@@ -72,7 +73,7 @@ impl Holes {
     }
 }
 
-/// Writes the bytes of each word, the lowest first, to `places` in a copy of its own.
+/// Writes each word's bytes, lowest first, to `places` in the corresponding copy.
 #[inline]
 fn scatter(copies: &mut [u8], len: usize, places: &[u32], words: impl Iterator<Item = u64>) {
     match places.len() {
@@ -87,7 +88,7 @@ fn scatter(copies: &mut [u8], len: usize, places: &[u32], words: impl Iterator<I
     }
 }
 
-/// With their number known, places stay in registers and are checked once.
+/// With a constant `N`, the positions stay in registers and are bounds-checked once.
 #[inline(never)]
 fn scatter_exactly<const N: usize>(copies: &mut [u8], len: usize, places: &[u32], words: impl Iterator<Item = u64>) {
     let places: [usize; N] = std::array::from_fn(|at| places[at] as usize);
@@ -118,7 +119,7 @@ fn decimal_digits(number: u64) -> u64 {
     four(number as u32 % 10_000) | four(number as u32 / 10_000) << 32
 }
 
-/// The same in hex, with `ten` as the digit after 9.
+/// Like `decimal_digits`, in hex. `ten` is the digit after 9.
 #[inline]
 fn hex_digits(number: u32, ten: u8) -> u64 {
     let mut digits = u64::from(number);

@@ -18,7 +18,7 @@ pub(super) struct PieceWriter<'a> {
 }
 
 impl PieceWriter<'_> {
-    /// `raw` as it is best stored.
+    /// Compresses `raw` if that is worthwhile.
     pub(super) fn pack(&mut self, raw: &[u8]) -> Vec<u8> {
         let compressed = (raw.len() >= COMPRESSED_MIN).then(|| self.packer.compress(raw).ok().flatten());
         compressed.flatten().unwrap_or(raw).to_vec()
@@ -37,7 +37,7 @@ impl PieceWriter<'_> {
     }
 }
 
-/// What is left of a body.
+/// The unread part of a body.
 pub(super) struct Body<'a> {
     pub(super) reader: Reader<'a>,
     /// Bytes that the remaining pieces may decompress to.
@@ -56,7 +56,7 @@ impl<'a> Body<'a> {
         self.take(head.varint()?, head.varint()?)
     }
 
-    /// The next piece, which its lengths stand in front of.
+    /// The next piece, prefixed with its own lengths.
     pub(super) fn head(&mut self) -> Result<Piece<'a>, FormatError> {
         let (stored_len, saved) = (self.reader.varint()?, self.reader.varint()?);
         self.take(stored_len, saved)

@@ -1,7 +1,7 @@
 //! Lines with only the fields that a query uses: `{"status":500}` in place of the whole object.
 //!
-//! The query's own parser reads them, so there is no second reading of JSON or logfmt whose answers could differ. Short lines repeat often, and each
-//! distinct one is put together once.
+//! The query's own parser reads them, so there is no second JSON or logfmt implementation that could disagree. The short lines repeat
+//! often, and each distinct one is assembled once.
 
 use super::frame::counts;
 use super::render::is_pattern;
@@ -10,14 +10,14 @@ use super::{COLUMNS_MAX, ColumnarFrame, SLOT, Syntax, Text};
 use crate::FormatError;
 use std::ops::Range;
 
-/// Most combinations of words that are told apart in a frame. Rows of shapes that have more get a line each.
+/// Maximum number of word combinations deduplicated per frame. Shapes with more get one line per row.
 const COMBINATIONS_MAX: usize = 1 << 14;
 
 /// Which fields a reader needs.
 pub trait FieldChoice {
     /// Whether fields may be left out of lines of this syntax.
     fn reduces(&self, syntax: Syntax) -> bool;
-    /// Whether the value behind these keys is needed; of an object, all of it.
+    /// Whether the value at this key path is needed. For an object, this means all of it.
     fn needs(&self, path: &[&[u8]]) -> bool;
 }
 
@@ -25,15 +25,15 @@ pub trait FieldChoice {
 #[derive(Debug)]
 pub struct Projection {
     pub lines: Text,
-    /// By row of the frame, the number of its line. It means nothing for rows that were not asked for.
+    /// For each row of the frame, its index in `lines`. Meaningless for rows that were not requested.
     pub ids: Vec<u32>,
 }
 
 impl ColumnarFrame<'_> {
-    /// Reads the columns of the chosen fields alone, for `rows`. `None` where no line can be reduced.
+    /// Reads only the chosen fields of `rows`. `None` if no line can be reduced.
     ///
     /// # Errors
-    /// When the frame is not what was written.
+    /// If the frame is corrupt.
     pub fn project(&mut self, choice: &dyn FieldChoice, rows: Range<usize>) -> Result<Option<Projection>, FormatError> {
         let used = counts(&self.rows[rows.clone()], self.shapes.list.len());
         if !self.shapes.list.iter().zip(&used).any(|(shape, rows)| *rows > 0 && shape.syntax.is_some_and(|syntax| choice.reduces(syntax))) {
@@ -45,7 +45,7 @@ impl ColumnarFrame<'_> {
         Ok(Some(Projection { lines: self.render(&view, &firsts)?, ids }))
     }
 
-    /// Shapes of which no row is `used` become empty.
+    /// The reduced shapes. Those with no `used` rows are left empty.
     fn view(&mut self, choice: &dyn FieldChoice, used: &[u32]) -> Shapes {
         let mut view = Shapes::default();
         for (number, shape) in self.shapes.list.iter().enumerate() {
@@ -66,7 +66,7 @@ impl ColumnarFrame<'_> {
         view
     }
 
-    /// By row the number of its line, and the first row of each line. Rows with the same shape and words, but no pattern, share one.
+    /// Returns each row's line number and each line's first row. Rows share a line if they have the same shape and words, and no pattern.
     fn distinct_rows(&self, view: &Shapes, rows: Range<usize>) -> (Vec<u32>, Vec<u32>) {
         let mut codes: Vec<Vec<usize>> = vec![Vec::new(); self.columns.len()];
         for column in view.slots.iter().map(|slot| usize::from(slot.column)) {
@@ -91,14 +91,14 @@ impl ColumnarFrame<'_> {
         ids[..rows.start].fill(0);
         ids[rows.end..].fill(0);
         if firsts.len() > ids.len() / 2 {
-            // Whole columns are put together faster than most of their values.
+            // Assembling whole columns is faster than picking most of their values.
             firsts = (0..ids.len() as u32).collect();
             ids.clone_from(&firsts);
         }
         (ids, firsts)
     }
 
-    /// Gives a shape the next `combinations`, if there are enough left.
+    /// Allocates a range of combination numbers to a shape, if enough remain.
     fn key<'k>(&'k self, view: &Shapes, shape: usize, codes: &'k [Vec<usize>], combinations: &mut usize) -> Key<'k> {
         let (mut shown, mut count, mut digits) = (view.slots_of(shape).iter().peekable(), 1, Vec::new());
         for slot in self.shapes.slots_of(shape).iter().filter(|slot| !codes[usize::from(slot.column)].is_empty()) {
@@ -115,7 +115,7 @@ impl ColumnarFrame<'_> {
     }
 }
 
-/// By row, the number of its combination; [`COMBINATIONS_MAX`] or more where it has none.
+/// Each row's combination number, or at least [`COMBINATIONS_MAX`] if it has none.
 fn combinations_of(rows: &[u16], keys: &[Key<'_>]) -> Vec<u32> {
     let add = |sum: u32, digit: &Digit<'_>, id: u16| sum.saturating_add((digit.codes[usize::from(id)] * digit.weight) as u32);
     if let [Key { first, digits }] = keys
@@ -144,21 +144,22 @@ struct Key<'k> {
 struct Digit<'k> {
     column: u8,
     ids: &'k [u16],
-    /// By word its number; for a pattern, one beyond all combinations.
+    /// Each word's code. Patterns get a code beyond all combinations.
     codes: &'k [usize],
-    /// 0 where the slot is left out, and only moves its column on.
+    /// 0 for an omitted slot, which only advances its column.
     weight: usize,
 }
 
 struct Reduced {
     text: Vec<u8>,
-    /// Places of its slots in the whole shape.
+    /// Indices of its slots in the full shape.
     slots: Vec<usize>,
 }
 
-/// A shape with the chosen fields alone; `None` where that is no shorter.
+/// Reduces a shape to the chosen fields. `None` if the result is no shorter.
 ///
-/// A nested field gets objects of its own, as in `{"a":{"b":1},"a":{"c":2}}`. A logfmt line begins with a blank, so that none is empty.
+/// Each nested field gets its own enclosing objects, as in `{"a":{"b":1},"a":{"c":2}}`. A logfmt line starts with a space so that it is
+/// never empty.
 fn reduce(syntax: Syntax, shape: &[u8], choice: &dyn FieldChoice) -> Option<Reduced> {
     let count = |text: &[u8]| memchr::memchr_iter(SLOT, text).count();
     let (mut text, mut slots) = (vec![if syntax == Syntax::Json { b'{' } else { b' ' }], Vec::new());

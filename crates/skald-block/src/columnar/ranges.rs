@@ -1,4 +1,4 @@
-//! The smallest and largest value of numeric fields. They stand in the directory, so a block that they rule out is not fetched.
+//! Min/max bounds of numeric fields. They are stored in the directory, so a block that they rule out is never fetched.
 
 use super::Syntax;
 use super::encode::Shape;
@@ -8,15 +8,15 @@ use crate::wire::{Reader, put_bytes, put_signed, put_varint};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Most fields of a block that have a range, and their longest name.
+/// Maximum number of fields with bounds per block, and maximum name length.
 const FIELDS_MAX: usize = 16;
 const NAME_MAX: usize = 64;
-/// Whole numbers of so many digits are exact as floats.
+/// Integers with this many digits are exact as floats.
 const DIGITS_MAX: usize = 15;
 
 type Bounds = (i64, i64);
 
-/// Of a block whose lines all have one syntax: fields of which every value is a plain decimal number.
+/// Bounds of the fields whose values are all plain decimal numbers, in a block whose lines share one syntax.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FieldRanges {
     syntax: Syntax,
@@ -73,7 +73,7 @@ fn widen(one: Option<Bounds>, two: Option<Bounds>) -> Option<Bounds> {
     one.zip(two).map(|(one, two)| (one.0.min(two.0), one.1.max(two.1)))
 }
 
-/// The whole numbers around a value such as `-12.5`.
+/// Integer bounds for a value such as `-12.5`.
 fn bounds(value: &[u8]) -> Option<Bounds> {
     let digits = value.strip_prefix(b"-").unwrap_or(value);
     let (whole, rest) = digits.split_at(digits.iter().take_while(|byte| byte.is_ascii_digit()).count());
@@ -86,7 +86,7 @@ fn bounds(value: &[u8]) -> Option<Bounds> {
     Some(if digits.len() < value.len() { (-high, -low) } else { (low, high) })
 }
 
-/// The label that queries make of a field. `None` for keys so odd that it might be that of any other field.
+/// The label name that queries give a field. `None` for unusual keys, whose label could collide with any other field's.
 fn label_name(path: &[&[u8]]) -> Option<Box<str>> {
     let joined = path.join(&b'_');
     let is_plain = path.iter().all(|key| !key.is_empty()) && joined.iter().all(|byte| is_key_byte(*byte)) && !joined[0].is_ascii_digit();

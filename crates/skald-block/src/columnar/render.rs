@@ -1,4 +1,4 @@
-//! Puts lines together: first the values that they need, column by column, then row by row.
+//! Assembles lines: decodes the needed values column by column, then writes the rows.
 
 use super::frame::{Cursor, add_counts, counts};
 use super::numbers::Sequence;
@@ -6,29 +6,29 @@ use super::shape::{Shapes, Span};
 use super::{COLUMNS_MAX, ColumnarFrame, MARKER_MIN, pattern};
 use crate::FormatError;
 
-/// Texts are copied in pieces of this size, which takes no call. Buffers have as much room behind their end.
+/// Text is copied in chunks of this size, which avoids a call. Buffers have this much padding at the end.
 const COPY: usize = 32;
 
-/// Lines, end to end.
+/// Concatenated lines.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Text {
     pub bytes: Vec<u8>,
-    /// Where each ends.
+    /// End offset of each line.
     pub ends: Vec<u32>,
 }
 
 /// The values of a column that are needed.
 enum Picks {
     All,
-    /// By their places, ascending.
+    /// Ascending indices.
     Some(Vec<u32>),
 }
 
 impl ColumnarFrame<'_> {
-    /// The lines of some rows, which ascend. Costs less the fewer they are.
+    /// The lines of `rows`, which must be ascending. Fewer rows cost less.
     ///
     /// # Errors
-    /// When the frame is not what was written.
+    /// If the frame is corrupt.
     pub fn lines(&mut self, rows: &[u32]) -> Result<Text, FormatError> {
         let text = self.render(&self.shapes.clone(), rows)?;
         if rows.len() == self.rows.len() && text.bytes.len() != self.extent.raw_len as usize {
@@ -41,7 +41,7 @@ impl ColumnarFrame<'_> {
         self.lines(&(0..self.rows.len() as u32).collect::<Vec<_>>())
     }
 
-    /// Writes rows in the shapes of `view`, which are those of the frame or parts of them.
+    /// Renders rows with the shapes in `view`, which are the frame's own or reduced ones.
     pub(super) fn render(&mut self, view: &Shapes, rows: &[u32]) -> Result<Text, FormatError> {
         let (mut values, mut next) = (Vec::new(), [0; COLUMNS_MAX]);
         let mut room = Room(u64::from(self.extent.raw_len));
@@ -69,7 +69,7 @@ impl ColumnarFrame<'_> {
         Ok(Text { bytes, ends })
     }
 
-    /// By column.
+    /// The values needed from each column.
     fn picks(&self, view: &Shapes, rows: &[u32]) -> Vec<Picks> {
         let uses = |shapes: &Shapes| {
             let mut uses = vec![0; self.columns.len()];
@@ -92,7 +92,7 @@ impl ColumnarFrame<'_> {
         picks.into_iter().map(Picks::Some).collect()
     }
 
-    /// Appends where the picked values of a column stand among the texts. Those of a pattern are written there first, side by side.
+    /// Appends the spans of a column's picked values. Pattern values are first expanded contiguously into `texts`.
     #[inline(never)]
     fn add_values(&mut self, column: usize, picks: &Picks, values: &mut Vec<Span>, room: &mut Room) -> Result<(), FormatError> {
         let ColumnarFrame { extent, unpacker, texts, columns, .. } = self;
@@ -100,7 +100,7 @@ impl ColumnarFrame<'_> {
         let stored = column.numbers.open(extent, unpacker)?;
         let (mut reader, mut numbers, mut word) = (extent.reader(&stored), Vec::new(), Vec::new());
         let occurrences = (!stored.is_empty()).then(|| Occurrences::of(&column.ids, column.words.len(), picks));
-        // By word: where its next value stands, and how far behind that the one after it does.
+        // For each word, the span of its next value and the stride to the one after.
         let mut next: Vec<(Span, u32)> = column.words.iter().map(|word| (*word, 0)).collect();
         let mut room_for_copies = Room(room.0);
         for (id, (span, stride)) in next.iter_mut().enumerate() {
@@ -152,10 +152,10 @@ impl Room {
     }
 }
 
-/// By word of a column: how often it comes, and which of these times are picked.
+/// How often each word of a column occurs, and which occurrences are picked.
 struct Occurrences {
     counts: Vec<u32>,
-    /// Where those of each word begin in the second list; `None` where all are picked.
+    /// The first list has each word's offset in the second. `None` if all are picked.
     picked: Option<(Vec<u32>, Vec<u32>)>,
 }
 
@@ -186,7 +186,7 @@ pub(super) fn is_pattern(word: &[u8]) -> bool {
     !word.is_ascii() && word.iter().any(|byte| *byte >= MARKER_MIN)
 }
 
-/// Appends `word` so many times.
+/// Appends `times` copies of `word`.
 fn repeat(out: &mut Vec<u8>, word: &[u8], times: usize) {
     let (start, end) = (out.len(), out.len() + word.len() * times);
     out.extend_from_slice(&word[..word.len().min(end - start)]);
@@ -195,7 +195,7 @@ fn repeat(out: &mut Vec<u8>, word: &[u8], times: usize) {
     }
 }
 
-/// Writes a line for each of `shapes`; where they end. `next` is the place of each column's first value among `values`.
+/// Writes a line for each of `shapes` and returns the end offsets. `next` is the index of each column's first value in `values`.
 #[inline(never)]
 fn assemble(texts: &[u8], view: &Shapes, shapes: &[u16], values: &[Span], mut next: [u32; COLUMNS_MAX], out: &mut [u8]) -> Vec<u32> {
     let (mut ends, mut at) = (vec![0; shapes.len()], 0);
@@ -212,7 +212,7 @@ fn assemble(texts: &[u8], view: &Shapes, shapes: &[u16], values: &[Span], mut ne
     ends
 }
 
-/// Copies a text to `at`, and maybe some bytes more; where it ends.
+/// Copies `text` to `at` and returns its end. May write a few bytes past the end.
 #[inline(always)]
 fn copy(texts: &[u8], text: Span, out: &mut [u8], at: u32) -> u32 {
     let (from, to) = (text.start as usize, at as usize);

@@ -1,4 +1,4 @@
-//! Which rows may hold a text, from shapes and words alone.
+//! Finds the rows that may contain a literal, using only shapes and words.
 //!
 //! A bit-parallel automaton (shift-and) runs over each shape. At a slot it goes on with every word of the column at once, and a hole matches any
 //! digit of its kind. A row is a candidate if a match can end in the static text of its shape, or in one of its words.
@@ -7,17 +7,17 @@ use super::{COLUMNS_MAX, ColumnarFrame, DECIMAL, LOWER_HEX, UPPER_HEX};
 use crate::{FilterQuery, FormatError};
 use rustc_hash::FxHashMap;
 
-/// Searching for more texts than these takes longer than putting all lines together.
+/// Beyond this many literals, assembling all lines is faster than searching.
 const LITERALS_MAX: usize = 8;
 
-/// By row whether it is a candidate; `None` stands for all.
+/// A flag per row; `None` means that all are candidates.
 type Candidates = Option<Vec<bool>>;
 
 impl ColumnarFrame<'_> {
-    /// By row whether it may be one that `query` asks for; `None` where any may. What it asks of metadata counts as true.
+    /// Flags the rows that may match `query`; `None` if all may. Metadata conditions count as true.
     ///
     /// # Errors
-    /// When the frame is not what was written.
+    /// If the frame is corrupt.
     pub fn candidates(&mut self, query: &FilterQuery) -> Result<Candidates, FormatError> {
         self.search(query, &mut { LITERALS_MAX })
     }
@@ -56,7 +56,7 @@ impl ColumnarFrame<'_> {
 
     fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Candidates, FormatError> {
         (0..self.columns.len()).try_for_each(|column| self.load_words(column))?;
-        // The Kelvin sign and the long s are other cases of ASCII letters.
+        // The Kelvin sign and the long s case-fold to ASCII letters.
         let has = |letter: &str| memchr::memmem::find(&self.texts, letter.as_bytes()).is_some();
         if ignore_case && (!literal.is_ascii() || has("\u{212a}") || has("\u{17f}")) {
             return Ok(None);
@@ -88,7 +88,7 @@ impl ColumnarFrame<'_> {
     }
 }
 
-/// Whether a text so short satisfies it that most rows will. Beside a longer one it is not worth a search.
+/// Whether the query accepts a literal so short that most rows match. It is not worth searching for alongside a longer one.
 fn is_short(query: &FilterQuery) -> bool {
     match query {
         FilterQuery::And(all) => all.iter().all(is_short),
@@ -98,9 +98,9 @@ fn is_short(query: &FilterQuery) -> bool {
     }
 }
 
-/// Bit `i` of a state says that the last bytes can be the first `i + 1` of the literal.
+/// Bit `i` of a state is set if the latest input can match the first `i + 1` bytes of the literal.
 struct Automaton {
-    /// By byte, the places of the literal that it matches.
+    /// For each byte, a mask of the positions in the literal that it matches.
     places: [u64; 256],
     last: u64,
 }
@@ -121,7 +121,7 @@ impl Automaton {
         Automaton { places, last: 1 << (literal.len() - 1) }
     }
 
-    /// The state behind `text`, and whether a match ends in it.
+    /// Returns the state after `text` and whether a match ends in it.
     #[inline]
     fn run(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
         let mut seen = 0;
@@ -132,7 +132,7 @@ impl Automaton {
         (state & !self.last, seen & self.last != 0)
     }
 
-    /// The same for the matches alone that began before `text`.
+    /// Like `run`, but only for matches that started before `text`.
     #[inline]
     fn resume(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
         let mut seen = 0;
@@ -150,11 +150,11 @@ impl Automaton {
 struct Search<'f, 'a> {
     frame: &'f ColumnarFrame<'a>,
     automaton: Automaton,
-    /// By column and word, whether a match can end in it. Empty where it can in none.
+    /// For each column and word, whether a match can end there. Empty for a column with no such word.
     in_words: Vec<Vec<bool>>,
-    /// By column, the matches that can begin in a value and go on behind it.
+    /// For each column, the partial matches that can start in a value and continue past it.
     begun: Vec<u64>,
-    /// By column and one bit of the state in front of a value, the state behind it.
+    /// Maps a column and one bit of the state before a value to the state after it.
     resumed: FxHashMap<(usize, u64), u64>,
 }
 

@@ -1,11 +1,11 @@
-//! Shapes as a reader holds them.
+//! The reader's representation of shapes.
 
 use super::{END, SLOT, Syntax, WORDS_MAX};
 use crate::FormatError;
 use crate::wire::Reader;
 use std::ops::Range;
 
-/// Some bytes among the texts of a frame.
+/// A byte range in a frame's `texts`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Span {
     pub(super) start: u32,
@@ -27,21 +27,21 @@ pub(super) struct Slot {
     /// Static text in front of the value.
     pub(super) before: Span,
     pub(super) column: u8,
-    /// Its place among all slots of the stored shape.
+    /// Its index among the stored shape's slots.
     pub(super) place: u32,
 }
 
 #[derive(Clone)]
 pub(super) struct Shape {
     pub(super) syntax: Option<Syntax>,
-    /// All of it, with a marker for each slot.
+    /// The whole shape, with a marker for each slot.
     pub(super) text: Span,
-    /// Static text behind the last value.
+    /// Static text after the last value.
     pub(super) tail: Span,
     slots: Range<usize>,
 }
 
-/// The shapes of a frame, or what is left of each when only some fields are read.
+/// A frame's shapes, either complete or reduced to some fields.
 #[derive(Default)]
 pub(super) struct Shapes {
     pub(super) list: Vec<Shape>,
@@ -49,7 +49,7 @@ pub(super) struct Shapes {
 }
 
 impl Shapes {
-    /// Takes them off `reader`, which reads `head`.
+    /// Parses the shapes from `reader`, which must be reading `head`.
     pub(super) fn take(reader: &mut Reader<'_>, head: &[u8]) -> Result<Self, FormatError> {
         let mut shapes = Shapes::default();
         for _ in 0..reader.at_most(WORDS_MAX, "it has too many shapes")? {
@@ -63,7 +63,7 @@ impl Shapes {
         Ok(shapes)
     }
 
-    /// Adds the shape that stands at `text` of `texts`. The caller gives its slots their columns.
+    /// Adds the shape at `texts[text]`. The caller assigns columns to the returned slots.
     pub(super) fn push(&mut self, syntax: Option<Syntax>, texts: &[u8], text: Range<usize>) -> &mut [Slot] {
         let (first, mut done) = (self.slots.len(), text.start);
         for (at, place) in memchr::memchr_iter(SLOT, &texts[text.clone()]).zip(0..) {

@@ -1,4 +1,4 @@
-//! Decides which bytes of a line are values, and which values belong together. Any choice gives the line back; a good one makes it small.
+//! Decides which bytes of a line are values, and which values share a column. Any choice is lossless; a good one compresses better.
 
 use super::Syntax;
 use std::ops::Range;
@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// Bytes in front of a value that decide its column.
 const CONTEXT_BYTES: usize = 12;
 
-/// By byte, whether tokens are made of it. Times, addresses, paths and ids are one token each.
+/// The bytes that make up tokens. Times, addresses, paths and ids are one token each.
 const IN_TOKEN: [bool; 256] = {
     let (mut table, mut byte) = ([false; 256], 0u8);
     while byte < 128 {
@@ -17,7 +17,7 @@ const IN_TOKEN: [bool; 256] = {
     table
 };
 
-/// Sets `slots` to the places of the values in a line; its syntax, if it has one.
+/// Sets `slots` to the ranges of a line's values and returns its syntax, if any.
 pub(super) fn split(line: &[u8], slots: &mut Vec<Range<usize>>) -> Option<Syntax> {
     let syntax = Syntax::expected(line);
     slots.clear();
@@ -51,7 +51,7 @@ pub(super) fn contexts(syntax: Option<Syntax>, shape: &[u8]) -> Vec<u64> {
     }
     let mut context = 1;
     for before in shape.split(|byte| *byte == super::SLOT) {
-        // A word says what follows it. Behind mere punctuation, what came before counts too.
+        // A word identifies the value after it. After bare punctuation, include the earlier context too.
         let has_word = before.iter().filter(|byte| byte.is_ascii_alphabetic()).count() >= 2;
         context = xxh3_64_with_seed(&before[before.len().saturating_sub(CONTEXT_BYTES)..], if has_word { 2 } else { context });
         contexts.push(context);

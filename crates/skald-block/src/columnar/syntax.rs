@@ -1,7 +1,7 @@
 //! Finds the fields of JSON and logfmt lines, and of their shapes.
 //!
-//! It is stricter than the parsers of queries on purpose. A line passes only if they read it without an error, and read each field the same when
-//! other fields are left out. Any other line is plain text.
+//! This is deliberately stricter than the query parsers. A line is accepted only if they parse it without error, and parse each field the
+//! same way when others are omitted. Any other line is plain text.
 
 use super::SLOT;
 use std::ops::Range;
@@ -21,7 +21,7 @@ pub(super) struct Field<'p, 'a> {
     pub(super) path: &'p [&'a [u8]],
     /// The value, with its quotes or brackets.
     pub(super) written: Range<usize>,
-    /// The value without quotes. An object has none: its members are fields, and come before it.
+    /// The value without quotes. `None` for an object, whose members are visited as fields before it.
     pub(super) slot: Option<Range<usize>>,
 }
 
@@ -76,7 +76,7 @@ impl<'a> Scanner<'a> {
         self.pass_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n'))
     }
 
-    /// Passes a quoted text; what stands between the quotes.
+    /// Consumes a quoted string and returns the range of its contents.
     fn quoted(&mut self, may_be_escaped: impl Fn(u8) -> bool) -> Option<Range<usize>> {
         self.pass(b'"')?;
         let start = self.at;
@@ -131,7 +131,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Passes an opening bracket and everything up to the one that closes it.
+    /// Skips from an opening bracket past the matching closing one.
     fn brackets(&mut self, close: u8, depth: usize) -> Option<()> {
         (depth < DEPTH_MAX).then(|| self.at += 1)?;
         loop {

@@ -17,7 +17,7 @@ fn packer() -> Packer {
     Packer::new(3).expect("a level")
 }
 
-/// Gives `check` the lines as columns, whether or not that pays.
+/// Calls `check` with the lines as a columnar frame, even if text would be smaller.
 fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
     let text = text_of(lines);
     let bytes = encode::encode(&text.bytes, &text.ends, &mut packer()).expect("within the bounds").bytes;

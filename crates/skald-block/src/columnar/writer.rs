@@ -6,7 +6,7 @@ use crate::extent::{Packer, Unpacker, is_possible};
 use crate::{Codec, EncodeError, Extent, FrameEntry, Part};
 
 pub(crate) struct ColumnarWriter {
-    /// Tells quickly about how small the lines would be as text.
+    /// Gives a fast estimate of the lines' size as compressed text.
     quick: Packer,
     unpacker: Unpacker,
 }
@@ -16,7 +16,7 @@ impl ColumnarWriter {
         Ok(ColumnarWriter { quick: Packer::new(1)?, unpacker: Unpacker::new() })
     }
 
-    /// Appends all lines of a block as one frame. `None`, with nothing appended, where they are better stored as text.
+    /// Appends a block's lines as one frame. Returns `None` and appends nothing if they are better stored as text.
     pub(crate) fn append(
         &mut self,
         out: &mut Vec<u8>,

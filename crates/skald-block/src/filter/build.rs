@@ -7,21 +7,21 @@ use skald_model::{Column, Rows};
 
 const WORDS: usize = 1 << (WIDTH_LOG2_MAX - 6);
 const WIDTH_LOG2_MIN: u32 = 8;
-/// Bits for each distinct gram of an average block that the width aims at, before it is made a power of two.
+/// Target bits per distinct gram in an average block, before rounding the width to a power of two.
 const BITS_PER_GRAM: f64 = 2.5;
-/// Most bytes of filters per byte of lines, unless a block has few.
+/// Maximum ratio of filter bytes to line bytes, except for small blocks.
 const SHARE_MAX: f64 = 0.0165;
-/// Width that any object may have, however small its blocks: what a probe saves is worth more than the bytes.
+/// This width is allowed however small the blocks are, because the reads it saves are worth the space.
 const WIDTH_LOG2_FREE: u32 = 13;
 
-/// Line bytes for each bit that metadata pairs may set: with a random id or two in every row they would else leave no room for texts.
+/// Metadata pairs may set one bit per this many line bytes. Otherwise a random id or two per row would crowd out the line grams.
 const LINE_BYTES_PER_PAIR_BIT: usize = 13;
 
-/// Collects the filters of one object, block after block, all at the widest width.
+/// Builds an object's filters block by block, at the maximum width.
 pub struct FilterBuilder {
     current: Box<[u64; WORDS]>,
     blocks: Vec<Box<[u64]>>,
-    /// By block the hashes that each metadata pair has.
+    /// The number of hashes per metadata pair in each block.
     pair_hashes: Vec<u8>,
     lower: Vec<u8>,
     starts: Vec<u64>,
@@ -50,7 +50,7 @@ impl FilterBuilder {
         add_long_grams(&mut self.current, &self.lower, &self.starts);
     }
 
-    /// Adds the pairs of all metadata columns and ends the open block, whose lines have so many bytes.
+    /// Adds all metadata pairs and closes the current block.
     pub(crate) fn close_block(&mut self, columns: &[Column], line_bytes: usize) {
         let pairs: usize = columns.iter().map(|column| column.dictionary().map_or(column.present_len(), |(_, words)| words.len())).sum();
         let affordable = line_bytes / LINE_BYTES_PER_PAIR_BIT / pairs.max(1);
@@ -62,7 +62,7 @@ impl FilterBuilder {
         self.blocks.push(full);
     }
 
-    /// Bits of each block, as a power of two.
+    /// Log2 of the number of filter bits per block.
     fn width_log2(&self) -> u32 {
         let blocks = self.blocks.len().max(1) as f64;
         let distinct: f64 = self.blocks.iter().map(|bits| distinct(bits)).sum::<f64>() / blocks;
@@ -72,7 +72,7 @@ impl FilterBuilder {
         wanted.min(affordable.max(WIDTH_LOG2_FREE)).clamp(WIDTH_LOG2_MIN, WIDTH_LOG2_MAX)
     }
 
-    /// Appends the pages, each with its checksum, and gives the description.
+    /// Appends the checksummed pages and returns their description.
     pub(crate) fn finish(self, out: &mut Vec<u8>) -> FilterShape {
         let (width_log2, blocks, offset) = (self.width_log2(), self.blocks.len() as u32, out.len() as u64);
         let shape = FilterShape { width_log2, blocks, offset, pair_hashes: self.pair_hashes, version: VERSION };
@@ -85,15 +85,15 @@ impl FilterBuilder {
     }
 }
 
-/// Where the filters of an object stand and how wide they are.
+/// The location and width of an object's filters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FilterShape {
     pub(crate) width_log2: u32,
     pub(crate) blocks: u32,
     pub(crate) offset: u64,
-    /// By block the hashes that each metadata pair has.
+    /// The number of hashes per metadata pair in each block.
     pub(crate) pair_hashes: Vec<u8>,
-    /// Version of the object, by which pairs are hashed.
+    /// The format version, which determines how pairs are hashed.
     pub(crate) version: u32,
 }
 
@@ -147,7 +147,7 @@ impl FilterShape {
     }
 }
 
-/// The bits of one block as `shape` has them, for comparing with what is stored.
+/// Recomputes one block's filter for `shape`, to compare it with the stored one.
 pub(crate) fn block_bits(rows: &Rows, block: u32, shape: &FilterShape) -> Vec<u64> {
     let mut builder = FilterBuilder::default();
     builder.add_lines(rows.line_bytes(), rows.line_ends());
@@ -224,7 +224,7 @@ fn long_gram_starts(lower: &[u8], ends: &[u32], starts: &mut Vec<u64>) {
     }
 }
 
-/// A bit for each of up to 64 bytes: whether long grams are made of it.
+/// A mask of the long-gram bytes among up to 64 bytes.
 fn class_mask(bytes: &[u8]) -> u64 {
     let mut classes = [0u8; 64];
     classes.iter_mut().zip(bytes).for_each(|(class, byte)| *class = u8::from(is_long_gram_byte(*byte)));
@@ -236,14 +236,14 @@ fn class_mask(bytes: &[u8]) -> u64 {
     classes.chunks_exact(8).rev().fold(0, |mask, group| mask << 8 | eight(group))
 }
 
-/// How many distinct hashes likely set these bits.
+/// Estimates the number of distinct hashes from the bits set.
 fn distinct(bits: &[u64]) -> f64 {
     let width = (64 * bits.len()) as f64;
     let unset = (width - bits.iter().map(|word| f64::from(word.count_ones())).sum::<f64>()).max(1.0);
     width * (width / unset).ln()
 }
 
-/// Narrows a filter: each bit is set if any of the neighbours that share its high bits was.
+/// Narrows a filter by ORing the bits whose indices share their high bits.
 fn fold(bits: &[u64], width_log2: u32) -> Vec<u64> {
     let mut bits = bits.to_vec();
     for _ in width_log2..WIDTH_LOG2_MAX {
@@ -252,7 +252,7 @@ fn fold(bits: &[u64], width_log2: u32) -> Vec<u64> {
     bits
 }
 
-/// Every two neighbouring bits as one.
+/// ORs each pair of adjacent bits into one.
 fn halve(word: u64) -> u64 {
     let mut x = (word | word >> 1) & 0x5555_5555_5555_5555;
     x = (x | x >> 1) & 0x3333_3333_3333_3333;
@@ -262,7 +262,7 @@ fn halve(word: u64) -> u64 {
     (x | x >> 16) & 0xffff_ffff
 }
 
-/// A row per hash value with a bit per block, from a row per block with a bit per hash value; rows follow each other bit by bit.
+/// Transposes per-block filters into one row per hash value with a bit per block. Rows are packed without padding.
 fn transpose(blocks: &[Vec<u64>], width_log2: u32) -> Vec<u8> {
     let mut out = Vec::with_capacity((blocks.len() << width_log2) / 8);
     let (mut buffer, mut filled) = (0u32, 0);
@@ -288,7 +288,7 @@ fn transpose(blocks: &[Vec<u64>], width_log2: u32) -> Vec<u8> {
     out
 }
 
-/// Turns 8 × 8 bits around the diagonal (by swapping ever larger squares).
+/// Transposes an 8 × 8 bit matrix by swapping ever larger squares.
 fn transpose_square(square: [u8; 8]) -> [u8; 8] {
     let mut x = u64::from_le_bytes(square);
     for (shift, mask) in [(7, 0x00aa_00aa_00aa_00aa), (14, 0x0000_cccc_0000_cccc), (28, 0x0000_0000_f0f0_f0f0)] {

@@ -5,21 +5,21 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// Most filter rows that one literal reads; the rest of a long one would hardly tell more.
+/// Maximum number of filter rows read per literal. More would barely improve selectivity.
 const ROWS_PER_LITERAL: usize = 48;
 
-/// What every row that matters has.
+/// A condition that every matching row satisfies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FilterQuery {
-    /// All of these; without any, everything.
+    /// All of these. True if empty.
     And(Vec<FilterQuery>),
-    /// Any of these; without any, nothing.
+    /// Any of these. False if empty.
     Or(Vec<FilterQuery>),
-    /// The line has these bytes in it.
+    /// The line contains these bytes.
     Contains {
         /// What to find.
         literal: Vec<u8>,
-        /// Whether letters of other case match, in the whole of Unicode.
+        /// Whether to ignore case, by Unicode rules.
         ignore_case: bool,
     },
     /// The metadata `name` has exactly this value.
@@ -37,7 +37,7 @@ pub struct FilterIndex {
     shape: FilterShape,
 }
 
-/// One page of filters whose checksum was right.
+/// A filter page with a verified checksum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilterPage(Bytes);
 
@@ -62,17 +62,17 @@ impl FilterIndex {
         self.shape.pages()
     }
 
-    /// Where a page stands in the object.
+    /// A page's byte range in the object.
     pub fn page_range(&self, page: u32) -> Range<u64> {
         let len = self.shape.page_len() as u64;
         let start = self.shape.offset + u64::from(page) * len;
         start..start + len
     }
 
-    /// Takes the stored bytes of a page.
+    /// Verifies the stored bytes of a page.
     ///
     /// # Errors
-    /// When they are not what was written.
+    /// If the bytes are corrupt.
     pub fn parse_page(&self, page: u32, stored: &Bytes) -> Result<FilterPage, FormatError> {
         let (part, offset) = (FilterShape::part(page), self.page_range(page).start);
         let want = self.shape.page_len();
@@ -87,7 +87,7 @@ impl FilterIndex {
         Ok(FilterPage(stored.slice(..found - 4)))
     }
 
-    /// The pages that [`FilterIndex::matching_blocks`] will look at, ascending; none when the query tells nothing.
+    /// The sorted pages that [`FilterIndex::matching_blocks`] needs. Empty if the filters cannot help with this query.
     pub fn pages_needed(&self, query: &FilterQuery) -> Vec<u32> {
         let mut pages = BTreeSet::new();
         self.collect_pages(query, &mut pages);
@@ -103,7 +103,7 @@ impl FilterIndex {
         }
     }
 
-    /// The blocks that may hold a row the query asks for. A page that `pages` does not have (because it is damaged) rules nothing out.
+    /// The blocks that may contain a matching row. A page missing from `pages` (because it is corrupt) rules nothing out.
     pub fn matching_blocks<'p>(&self, query: &FilterQuery, pages: &dyn Fn(u32) -> Option<&'p FilterPage>) -> BlockSet {
         let blocks = self.shape.blocks as usize;
         match query {
@@ -144,13 +144,13 @@ impl FilterIndex {
         found
     }
 
-    /// Brings back blocks whose metadata pairs have no more than `number` hashes: the next one tells nothing about them.
+    /// Restores blocks with at most `number` hashes per metadata pair, because the next hash does not apply to them.
     fn bring_back(&self, before: &BlockSet, number: usize, found: &mut BlockSet) {
         let with_fewer = |block: &u32| usize::from(self.shape.pair_hashes[*block as usize]) <= number;
         before.iter().filter(with_fewer).for_each(|block| found.words[block as usize / 64] |= 1 << (block % 64));
     }
 
-    /// What must stand in a block that holds a leaf of a query; empty when nothing is known.
+    /// The hashes that a block needs to match a leaf query. Empty if there is no constraint.
     fn hashes(&self, query: &FilterQuery) -> Vec<u64> {
         match query {
             FilterQuery::And(_) | FilterQuery::Or(_) => Vec::new(),
@@ -173,7 +173,7 @@ impl FilterIndex {
 fn literal_hashes(lower: &[u8], ignore_case: bool) -> Vec<u64> {
     let long = lower.windows(LONG_GRAM).filter(|gram| gram.iter().all(|byte| is_long_gram_byte(*byte)));
     let long: Vec<u64> = long.filter_map(|gram| long_gram_hash(gram.try_into().expect("a window of this length"))).collect();
-    // Other cases of k, s and of letters beyond ASCII may be other bytes altogether (the Kelvin sign, the long s).
+    // Case variants of k, s and non-ASCII letters can be entirely different bytes (the Kelvin sign, the long s).
     let folds_away = |byte: &u8| ignore_case && (matches!(byte, b'k' | b's') || !byte.is_ascii());
     let short = lower.windows(GRAM).filter(|gram| !gram.iter().any(folds_away));
     let short: Vec<u64> = short.map(|gram| gram_hash(gram.try_into().expect("a window of this length"))).collect();
@@ -182,7 +182,7 @@ fn literal_hashes(lower: &[u8], ignore_case: bool) -> Vec<u64> {
     hashes
 }
 
-/// At most `max` of `hashes`, from all over.
+/// At most `max` of `hashes`, evenly spaced.
 fn thin_out(hashes: &[u64], max: usize) -> Vec<u64> {
     let count = hashes.len().min(max);
     (0..count).map(|i| hashes[i * hashes.len() / count]).collect()
@@ -218,7 +218,6 @@ impl BlockSet {
         self.words.iter().map(|word| word.count_ones() as usize).sum()
     }
 
-    /// Whether there is no block.
     pub fn is_empty(&self) -> bool {
         self.words.iter().all(|word| *word == 0)
     }
@@ -232,7 +231,7 @@ impl BlockSet {
         self.words.iter_mut().zip(&other.words).for_each(|(one, two)| *one = how(*one, *two));
     }
 
-    /// Leaves the blocks whose bit is set in the row that begins at `bit` of `page`.
+    /// Intersects the set with the row at offset `bit` of `page`.
     fn keep(&mut self, page: &[u8], bit: usize) {
         for (i, word) in self.words.iter_mut().enumerate() {
             let at = bit + 64 * i;

@@ -71,7 +71,7 @@ fn texts_too_short_for_a_gram_pass_everything() {
 
 #[test]
 fn letters_with_other_cases_beyond_ascii_are_not_asked_for() {
-    // U+017F and U+212A are other cases of s and k.
+    // U+017F and U+212A case-fold to s and k.
     check(&["te\u{17f}t to\u{212a}en", "nothing"], contains("test", true), &[0, 1]);
     check(&["te\u{17f}t to\u{212a}en", "nothing"], contains("token", true), &[0, 1]);
     check(&["É élan", "nothing"], contains("éÉlan", true), &[0, 1]);

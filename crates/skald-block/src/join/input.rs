@@ -5,7 +5,7 @@ use bytes::Bytes;
 use skald_model::{Labels, Rows};
 use std::ops::Range;
 
-/// An object that is read from its beginning to its end, stream by stream, one block at a time.
+/// An object read sequentially, stream by stream, one block at a time.
 pub(super) struct Input<'a> {
     name: String,
     object: &'a dyn ReadAt,
@@ -16,9 +16,9 @@ pub(super) struct Input<'a> {
     stream: u32,
     labels: Option<Labels>,
     loaded: Option<Loaded>,
-    /// Blocks of the stream that were not come to yet.
+    /// The stream's remaining blocks.
     blocks: Range<u32>,
-    /// Rows of the stream in the loaded block that are still to be taken.
+    /// The stream's unconsumed rows in the loaded block.
     rows: Range<usize>,
 }
 
@@ -28,7 +28,7 @@ struct Loaded {
     weights: RowWeights,
 }
 
-/// Where an input stands in a stream.
+/// An input's position in a stream.
 #[derive(Clone)]
 pub(super) struct Position {
     blocks: Range<u32>,
@@ -74,7 +74,7 @@ impl<'a> Input<'a> {
         self.labels = (self.stream < self.footer.stream_count).then(|| self.streams.labels(self.stream));
     }
 
-    /// Rows of the stream that are loaded and not taken.
+    /// The stream's unconsumed rows in the loaded block.
     pub(super) fn rows(&self) -> Range<usize> {
         self.rows.clone()
     }
@@ -87,13 +87,13 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Time at which the stream's next run begins that is not loaded: all rows before it are at hand.
+    /// Start time of the stream's next unloaded run. All earlier rows are loaded.
     pub(super) fn next_run_time(&self) -> Option<i64> {
         let block = (!self.blocks.is_empty()).then(|| &self.footer.blocks[self.blocks.start as usize])?;
         block.run_of(self.stream).map(|run| run.min_time.0)
     }
 
-    /// Has the next rows of the stream at hand, if there are any.
+    /// Ensures that the stream's next rows are loaded, if there are any.
     pub(super) fn load(&mut self) -> Result<(), JoinError> {
         if self.rows.is_empty() && !self.blocks.is_empty() {
             let block = self.blocks.start;
@@ -118,7 +118,7 @@ impl<'a> Input<'a> {
         Ok(())
     }
 
-    /// Loaded rows of the stream before a time; all of them without one.
+    /// The stream's loaded rows before `time`, or all of them for `None`.
     pub(super) fn rows_before(&self, time: Option<i64>) -> Range<usize> {
         let (Some(loaded), Some(time)) = (&self.loaded, time) else { return self.rows.clone() };
         let times = &loaded.rows.timestamps()[self.rows.clone()];
@@ -130,7 +130,7 @@ impl<'a> Input<'a> {
         self.loaded.as_ref().map(|loaded| loaded.rows.slice(span)).unwrap_or_default()
     }
 
-    /// The loaded block, of which the rows up to `end` are taken.
+    /// Consumes the rows up to `end` and returns the loaded block.
     pub(super) fn take(&mut self, end: usize) -> (&Rows, &mut RowWeights) {
         self.rows.start = end;
         let loaded = self.loaded.as_mut().expect("what is taken is loaded");
@@ -141,7 +141,7 @@ impl<'a> Input<'a> {
         Position { blocks: self.blocks.clone(), rows: self.rows.clone() }
     }
 
-    /// Goes back to where the stream was before, which stands in the loaded block or begins one.
+    /// Rewinds to an earlier position in the stream, reloading its block if the position is inside one.
     pub(super) fn go_back(&mut self, to: &Position) -> Result<(), JoinError> {
         if !to.rows.is_empty() {
             self.load_block(to.blocks.start - 1)?;
@@ -150,7 +150,7 @@ impl<'a> Input<'a> {
         Ok(())
     }
 
-    /// Most rows that the stream can have from here on at a time.
+    /// An upper bound on the stream's remaining rows at `time`.
     pub(super) fn rows_at_most(&self, time: i64) -> u64 {
         let runs = self.blocks.clone().filter_map(|block| self.footer.blocks[block as usize].run_of(self.stream));
         let later: u64 = runs.take_while(|run| run.min_time.0 == time).map(|run| u64::from(run.rows)).sum();

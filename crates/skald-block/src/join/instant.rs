@@ -1,4 +1,4 @@
-//! Instants of a stream that fill whole runs in one of several inputs: their rows need not fit into memory.
+//! Joins rows that share one timestamp and fill whole runs, without holding them all in memory.
 
 use super::{JoinError, Joining};
 use rustc_hash::FxHashSet;
@@ -6,10 +6,10 @@ use skald_model::Labels;
 use std::ops::Range;
 
 impl Joining<'_> {
-    /// Writes all rows of one time, those of the first input before those of the second, without what an earlier one has.
+    /// Writes all rows at one timestamp in input order, dropping those that an earlier input has.
     ///
-    /// Rows are known by the hashes of which digests are made. They are looked through once for every class of hashes, so that a class fits into memory, and
-    /// once more to be written.
+    /// Rows are identified by their digest hashes. The hashes are partitioned into classes that fit in memory, with one pass per class and
+    /// a final pass to write.
     pub(super) fn join_instant(&mut self, labels: &Labels, at: i64, having: &[usize]) -> Result<(), JoinError> {
         let tied: Vec<usize> = having.iter().copied().filter(|i| self.inputs[*i].next_time() == Some(at)).collect();
         let starts: Vec<_> = tied.iter().map(|i| self.inputs[*i].position()).collect();
@@ -45,7 +45,7 @@ impl Joining<'_> {
         Ok(())
     }
 
-    /// The next loaded rows of an input at a time.
+    /// Loads an input's next rows with timestamp `at`.
     fn next_rows_at(&mut self, i: usize, at: i64) -> Result<Option<Range<usize>>, JoinError> {
         let input = &mut self.inputs[i];
         if input.next_time() != Some(at) {
@@ -56,7 +56,7 @@ impl Joining<'_> {
     }
 }
 
-/// Numbers of rows, a bit each.
+/// A bit set of row numbers.
 #[derive(Debug, Clone, Default)]
 struct Places(Vec<u64>);
 
@@ -72,7 +72,7 @@ impl Places {
         self.0.get(row / 64).is_some_and(|word| word >> (row % 64) & 1 == 1)
     }
 
-    /// Stretches of the `len` rows from `first` on that are not among these, counted from `first`.
+    /// The ranges within `first..first + len` that are not in the set, relative to `first`.
     fn gaps(&self, first: usize, len: usize) -> Vec<Range<usize>> {
         let mut gaps: Vec<Range<usize>> = Vec::new();
         for row in (0..len).filter(|row| !self.contains(first + row)) {

@@ -5,10 +5,10 @@ use std::ops::Range;
 
 /// Decides which rows a joined object leaves out.
 pub trait Sieve: Send {
-    /// Number of the last delete that it applies; the joined object remembers it. None where it applies none.
+    /// The number of the last delete it applies, if any. Recorded in the joined object.
     fn deletes(&self) -> Option<u64>;
 
-    /// Which of the rows `span` of a stream stay, as stretches in their order.
+    /// The ranges of `span` to keep, in order.
     fn kept(&mut self, labels: &Labels, rows: &Rows, span: Range<usize>) -> Vec<Range<usize>>;
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Output<'a> {
 }
 
 impl Output<'_> {
-    /// Adds what stays of some rows of a stream.
+    /// Adds the rows in `span` that the sieve keeps.
     pub(super) fn add(&mut self, labels: &Labels, rows: &Rows, weights: &mut RowWeights, span: Range<usize>) -> Result<(), EncodeError> {
         let kept = self.sieve.kept(labels, rows, span);
         kept.into_iter().filter(|span| !span.is_empty()).try_for_each(|span| self.writer.add_span(labels, rows, weights, span))

@@ -56,7 +56,7 @@ fn join_named(objects: &[(String, Bytes)], generation: u64, instant_rows: u64) -
     join(&inputs, info(generation), options(), &mut KeepAll, instant_rows)
 }
 
-/// Names by place: `0`, `1`, …
+/// Names the objects by index: `0`, `1`, …
 fn named(objects: &[Bytes]) -> Vec<(String, Bytes)> {
     objects.iter().enumerate().map(|(i, object)| (i.to_string(), object.clone())).collect()
 }
@@ -67,7 +67,7 @@ fn footer(object: &Bytes) -> Footer {
     Footer::parse(&trailer, &object[range.start as usize..range.end as usize]).expect("just written")
 }
 
-/// What an object of all rows would be, had they been written at once.
+/// The object that writing all rows at once would produce.
 fn at_once(parts: &[Streams], generation: u64, replaces: usize) -> Option<Bytes> {
     let mut all = Streams::new();
     for (app, entries) in parts.iter().flatten() {
@@ -183,7 +183,7 @@ fn order_is_that_of_opening_times_where_all_are_known() {
         writer.add_stream(&labels("a"), &rows(&[entry(1, line)])).expect("in order");
         writer.finish().expect("has rows").bytes
     };
-    // The generation of the higher number, of another disk, was opened first.
+    // The higher-numbered generation, from another disk, was opened first.
     let lines_of = |one: Option<i64>, two: Option<i64>| {
         let joined = join_named(&named(&[part(1, one, "generation 1"), part(2, two, "generation 2")]), 1, 10).expect("sound").bytes;
         let footer = footer(&joined);
@@ -233,7 +233,7 @@ fn a_damaged_input_is_named_with_its_part() {
     assert!(matches!(join_named(&named(&[Bytes::new()]), 1, 10), Err(JoinError::Damaged { source: FormatError::TooShort { .. }, .. })));
 }
 
-/// Counts what is read, and fails at a time.
+/// Records reads and fails after a given number of them.
 struct Source(Bytes, std::cell::RefCell<Vec<Range<u64>>>, usize);
 
 impl ReadAt for Source {
@@ -272,7 +272,7 @@ fn every_block_is_read_once_and_a_failed_read_ends_it() {
     }
 }
 
-/// Takes out the lines that hold a text.
+/// Drops the lines that contain a string.
 struct Without(&'static str);
 
 impl Sieve for Without {

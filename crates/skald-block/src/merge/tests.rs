@@ -77,7 +77,7 @@ fn a_slice_has_the_rows_of_its_range() {
     }
 }
 
-/// Rows of which each has at most one of many names.
+/// Rows that each have at most one of many metadata names.
 fn rows_of_names(entries: &[(i64, Option<u8>)]) -> Rows {
     let mut builder = RowsBuilder::default();
     for (at, name) in entries {
