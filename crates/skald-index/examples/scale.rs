@@ -1,4 +1,4 @@
-//! Measures index files of many streams: size, time to build and to open, memory, and the processor time of typical questions.
+//! Measures large index files: size, time to build and open, memory, and the CPU time of typical queries.
 //!
 //! `cargo run --release -p skald-index --example scale [streams …]`. Streams have 8 labels, 40 % as many pods as streams, and 13 references on average.
 #![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "a measuring tool reads the clock and prints")]
@@ -36,7 +36,7 @@ const WORDS: [&str; 20] = [
 ];
 const LEVELS: [&str; 5] = ["debug", "error", "info", "trace", "warn"];
 
-/// A fixed sequence of numbers without pattern.
+/// A deterministic pseudo-random sequence.
 struct Numbers(u64);
 
 impl Numbers {
@@ -112,14 +112,14 @@ fn open(file: &Bytes, copy: bool) -> Result<Index, Box<dyn Error>> {
     Ok(Index::open(&layout, if copy { Bytes::from(core.to_vec()) } else { core })?)
 }
 
-/// Peak of the process's memory so far, as Linux tells it; zero elsewhere.
+/// The process's peak memory on Linux; zero elsewhere.
 fn peak_bytes() -> u64 {
     let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap_or(0) << 10
 }
 
-/// Processor time of this thread so far, as Linux tells it; zero elsewhere.
+/// This thread's CPU time on Linux; zero elsewhere.
 fn cpu_time() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     Duration::from_nanos(text.split(' ').next().and_then(|nanos| nanos.parse().ok()).unwrap_or(0))

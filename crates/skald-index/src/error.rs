@@ -32,19 +32,19 @@ impl fmt::Display for Part {
     }
 }
 
-/// Why stored bytes are not what a writer wrote.
+/// Why stored bytes cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
-    /// Fewer bytes than any index file has.
+    /// Shorter than the smallest possible index file.
     #[error("{len} bytes are too few for an index file")]
     TooShort {
-        /// Bytes there are.
+        /// Actual length.
         len: u64,
     },
     /// Not an index file, or its end is damaged.
     #[error("the file lacks the mark of an index file")]
     Magic,
-    /// Written by a version that this one does not know.
+    /// An unsupported format version.
     #[error("index file has format version {found}, known is version {known}")]
     Version {
         /// Version in the tail.
@@ -55,22 +55,22 @@ pub enum FormatError {
     /// Bytes changed since they were written.
     #[error("{part} has checksum {computed:08x} where {stored:08x} is expected")]
     Checksum {
-        /// What is damaged.
+        /// The corrupt part.
         part: Part,
         /// Checksum that was written.
         stored: u32,
-        /// Checksum of what is there.
+        /// Checksum of the bytes read.
         computed: u32,
     },
-    /// Another number of bytes was handed in than the part has.
+    /// The input does not have the part's length.
     #[error("{found} bytes were read where {want} are expected")]
     Length {
-        /// Bytes handed in.
+        /// Actual length.
         found: u64,
-        /// Bytes wanted.
+        /// Expected length.
         want: u64,
     },
-    /// The checksum is right and the content makes no sense.
+    /// The checksum matches but the content is invalid.
     #[error("{part} is malformed: {what}")]
     Malformed {
         /// What is malformed.
@@ -78,13 +78,12 @@ pub enum FormatError {
         /// What is wrong with it.
         what: &'static str,
     },
-    /// The checksums are right and tantivy cannot read its files.
+    /// The checksums match but tantivy cannot read its files.
     #[error("terms cannot be read: {0}")]
     Terms(String),
 }
 
 impl FormatError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Version { .. } => ErrorKind::NotImplemented,
@@ -95,7 +94,7 @@ impl FormatError {
     }
 }
 
-/// Why streams cannot become an index file.
+/// Why an index file cannot be built.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
     /// Streams must come in ascending label order, each once.
@@ -104,13 +103,13 @@ pub enum BuildError {
         /// The stream.
         labels: Labels,
     },
-    /// A stream stands in the index for the rows that objects have of it.
+    /// Every stream needs at least one reference.
     #[error("stream {labels} has no reference")]
     NoReference {
         /// The stream.
         labels: Labels,
     },
-    /// An object has one run of numbers for a stream, not two.
+    /// A stream has two references to the same object.
     #[error("stream {labels} has two references to object '{object}'")]
     ReferenceTwice {
         /// The stream.
@@ -118,7 +117,7 @@ pub enum BuildError {
         /// The object's name.
         object: String,
     },
-    /// A reference to an object that was not named.
+    /// A reference to an object that is not listed.
     #[error("stream {labels} refers to object number {object} of {objects}")]
     UnknownObject {
         /// The stream.
@@ -134,27 +133,26 @@ pub enum BuildError {
         /// The stream.
         labels: Labels,
     },
-    /// Each object is named once.
+    /// An object is listed twice.
     #[error("object '{name}' is named twice")]
     ObjectTwice {
         /// The object's name.
         name: String,
     },
-    /// A count or a size passes what the format can say.
+    /// A count or size exceeds the format's limits.
     #[error("{what} of the index pass {max}")]
     TooLarge {
-        /// What there is too much of.
+        /// The quantity that is too large.
         what: &'static str,
-        /// Most that fits.
+        /// The limit.
         max: u64,
     },
-    /// tantivy refused.
+    /// An error from tantivy.
     #[error("terms cannot be written: {0}")]
     Terms(String),
 }
 
 impl BuildError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::TooLarge { .. } => ErrorKind::TooLarge,
@@ -169,10 +167,10 @@ impl BuildError {
     }
 }
 
-/// Why a question to an index has no answer.
+/// Why an index query failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
-    /// A pattern that is no regular expression.
+    /// An invalid regular expression.
     #[error("error parsing regexp: {reason}: `{pattern}`")]
     Pattern {
         pattern: String,
@@ -182,13 +180,12 @@ pub enum QueryError {
     /// A pattern whose program would take too much memory.
     #[error("error parsing regexp: expression too large: `{pattern}`")]
     PatternTooLarge { pattern: String },
-    /// The index is damaged in a way that its checksums do not show.
+    /// Corruption that the checksums did not catch.
     #[error("index cannot be read")]
     Format(#[from] FormatError),
 }
 
 impl QueryError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Pattern { .. } | Self::PatternTooLarge { .. } => ErrorKind::InvalidInput,
@@ -208,7 +205,7 @@ pub enum MergeError {
         #[source]
         source: InputError,
     },
-    /// Streams of an input do not ascend.
+    /// An input's streams are out of order.
     #[error("stream {labels} of input {input} does not come after the stream before it")]
     StreamOrder {
         /// Number of the input, from 0.
@@ -226,7 +223,7 @@ pub enum MergeError {
         /// Number in the reference.
         object: u32,
     },
-    /// Two inputs say different things of a stream in one object.
+    /// Two inputs have conflicting references for the same stream and object.
     #[error("inputs disagree on stream {labels} in object '{object}'")]
     Disagree {
         /// The stream.
@@ -240,7 +237,6 @@ pub enum MergeError {
 }
 
 impl MergeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Input { .. } | Self::StreamOrder { .. } | Self::UnknownObject { .. } | Self::Disagree { .. } => ErrorKind::Corrupt,

@@ -10,7 +10,7 @@ use skald_model::{TimeRange, Timestamp};
 use std::ops::Range;
 use tantivy::directory::OwnedBytes;
 
-/// An open index: everything of a file but its rows, in memory.
+/// An open index. Everything except the row blocks is in memory.
 pub struct Index {
     objects: Vec<String>,
     /// Earliest and latest time of all rows; reversed when there are none.
@@ -27,21 +27,21 @@ struct StoredBlock {
     crc: u32,
 }
 
-/// A piece of the file that has labels and references of up to 32 neighbouring streams.
+/// The labels and references of up to 32 consecutive streams.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct RowBlock {
     /// Its number, from 0.
     pub number: u32,
-    /// Where it stands in the file. Blocks stand one after the other.
+    /// Byte range in the file. Blocks are contiguous.
     pub range: Range<u64>,
 }
 
 impl Index {
-    /// Opens the core of a file: the bytes that [`Layout::core`] names. All of its checksums are verified first, then nothing is decoded but object names and
-    /// places of rows. `core` is taken over without a copy if it shares its memory with nobody.
+    /// Opens a file's core, the range given by [`Layout::core`]. Verifies all its checksums, then decodes only object names and row block
+    /// locations. `core` is not copied if it is uniquely owned.
     ///
     /// # Errors
-    /// When anything of the core is damaged.
+    /// If any part of the core is corrupt.
     pub fn open(layout: &Layout, core: Bytes) -> Result<Self, FormatError> {
         let parts = layout.verify(&core)?;
         let core_len = core.len();
@@ -67,17 +67,16 @@ impl Index {
         self.terms.streams() as usize
     }
 
-    /// Whether there is no stream.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Earliest and latest time of all rows that the streams refer to; nothing if there is no stream.
+    /// The time span of all indexed rows, or `None` if there are no streams.
     pub fn time_span(&self) -> Option<(Timestamp, Timestamp)> {
         (self.span.0 <= self.span.1).then_some((Timestamp(self.span.0), Timestamp(self.span.1)))
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         const OF_TANTIVY: usize = 6 << 10;
         let objects: usize = self.objects.iter().map(|name| name.capacity() + size_of::<String>()).sum();
@@ -88,16 +87,15 @@ impl Index {
         Labelled { terms: &self.terms, long: &self.long }
     }
 
-    /// All streams.
     pub fn select_all(&self) -> Selection {
         Selection::all(self.terms.streams())
     }
 
-    /// The streams for which all matchers hold and whose span of time, from the earliest to the latest row of any object, reaches into `range`.
-    /// A stream may have no row in the range nevertheless: its references tell.
+    /// The streams that satisfy all matchers and whose overall time span overlaps `range`. A selected stream may still have no rows in the
+    /// range; check its references.
     ///
     /// # Errors
-    /// [`QueryError::Pattern`] and [`QueryError::PatternTooLarge`] for what is wrong with the question.
+    /// [`QueryError::Pattern`] or [`QueryError::PatternTooLarge`] for an invalid matcher.
     pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, QueryError> {
         Ok(self.ask(&Question::new(matchers)?, range)?)
     }
@@ -105,28 +103,28 @@ impl Index {
     /// [`Index::select`] for matchers that are compiled already.
     ///
     /// # Errors
-    /// When the dictionary is damaged in a way that checksums do not show.
+    /// If the dictionary has corruption that the checksums did not catch.
     pub fn ask(&self, question: &Question, range: TimeRange) -> Result<Selection, FormatError> {
         self.labelled().select(question, range, self.span)
     }
 
-    /// Names of the labels that the streams of the selection have, or any stream; ascending.
+    /// The sorted label names of the selected streams, or of all streams for `None`.
     ///
     /// # Errors
-    /// When the dictionary is damaged in a way that checksums do not show.
+    /// If the dictionary has corruption that the checksums did not catch.
     pub fn label_names(&self, selection: Option<&Selection>) -> Result<Vec<String>, QueryError> {
         Ok(self.labelled().names(selection)?)
     }
 
-    /// Values that the streams of the selection have for a label name, or any stream.
+    /// The values of label `name` in the selected streams, or in all streams for `None`.
     ///
     /// # Errors
-    /// When the dictionary is damaged in a way that checksums do not show.
+    /// If the dictionary has corruption that the checksums did not catch.
     pub fn label_values(&self, name: &str, selection: Option<&Selection>) -> Result<LabelValues, QueryError> {
         Ok(self.labelled().values(name, selection)?)
     }
 
-    /// The row blocks that have streams of the selection, ascending. Neighbours touch, so that they can be read together.
+    /// The row blocks that contain selected streams, in order. Consecutive blocks are contiguous and can be read together.
     pub fn row_blocks(&self, selection: &Selection) -> Vec<RowBlock> {
         let wanted = (0..self.blocks.len() as u32).filter(|block| selection.block(*block) != 0);
         wanted.map(|block| self.row_block(block)).collect()
@@ -137,10 +135,10 @@ impl Index {
         RowBlock { number, range: start..self.blocks[number as usize].end }
     }
 
-    /// The streams of the selection that stand in a row block, by ascending labels. `bytes` are those of the file at the block's range.
+    /// Decodes the selected streams in a row block, in label order. `bytes` must be the block's range of the file.
     ///
     /// # Errors
-    /// When the bytes are not those that were written.
+    /// If the bytes are corrupt.
     pub fn streams(&self, block: &RowBlock, bytes: &[u8], selection: &Selection) -> Result<Vec<IndexedStream>, FormatError> {
         let part = Part::Rows(block.number);
         let stored = self.blocks.get(block.number as usize).ok_or(FormatError::Malformed { part, what: "there is no such block" })?;
@@ -189,7 +187,7 @@ impl Info {
     }
 }
 
-/// The blocks fill all that is before the core.
+/// The blocks must exactly fill the space before the core.
 fn parse_row_table(bytes: &[u8], streams: u32, core_start: u64) -> Result<Vec<StoredBlock>, FormatError> {
     let mut reader = Reader::new(bytes, Part::RowTable);
     let mut blocks = Vec::with_capacity((streams.div_ceil(BLOCK_STREAMS) as usize).min(bytes.len()));

@@ -7,7 +7,7 @@ const MAGIC: [u8; 8] = *b"SKALDIDX";
 /// Format version written and read here.
 const VERSION: u32 = 1;
 
-/// Parts of the core, in the order in which they stand. The files behind the first three are tantivy's.
+/// The parts of the core, in file order. All but the first three are tantivy's files.
 pub(crate) const PARTS: [Part; 9] = [
     Part::Info,
     Part::RowTable,
@@ -20,7 +20,7 @@ pub(crate) const PARTS: [Part; 9] = [
     Part::Terms("meta.json"),
 ];
 
-/// Where the core of an index file stands: all that is behind the rows, in one piece.
+/// The location of an index file's core, the contiguous region after the row blocks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
     core_start: u64,
@@ -56,7 +56,7 @@ impl Layout {
     /// Reads the tail of a file of `file_len` bytes from its last bytes, at least [`Layout::TAIL_LEN`] of them.
     ///
     /// # Errors
-    /// When this is no index file, is damaged, was cut short, or has another version.
+    /// If the input is not an index file, is corrupt or truncated, or has an unsupported version.
     pub fn parse(tail: &[u8], file_len: u64) -> Result<Self, FormatError> {
         let too_short = FormatError::TooShort { len: file_len.min(tail.len() as u64) };
         let bytes: &[u8; Self::TAIL_LEN] = tail.last_chunk().ok_or(too_short.clone())?;
@@ -89,12 +89,12 @@ impl Layout {
         Ok(Layout { core_start, parts })
     }
 
-    /// Where the core stands in the file. It ends where the tail begins; the rows are before it.
+    /// The core's byte range, between the row blocks and the tail.
     pub fn core(&self) -> Range<u64> {
         self.core_start..self.core_start + self.parts.iter().map(|(len, _)| u64::from(*len)).sum::<u64>()
     }
 
-    /// Cuts the core into its parts, each with its checksum verified.
+    /// Splits the core into its parts and verifies their checksums.
     pub(crate) fn verify(&self, core: &[u8]) -> Result<[Range<usize>; PARTS.len()], FormatError> {
         let (found, want) = (core.len() as u64, self.core().end - self.core_start);
         if found != want {

@@ -1,18 +1,19 @@
-//! Builds, merges and asks the **index file** of a table (a tenant's UTC day): from labels to streams, and to the objects that hold their rows.
+//! Builds, merges and queries the **index file** of a table (a tenant's UTC day). It maps labels to streams and to the objects that hold
+//! their rows.
 //!
 //! Everything here is pure: bytes in, bytes out; no thread, file, clock or lock. The byte layout is in `docs/formats/index.md`.
 //!
-//! Writing: [`IndexWriter`] takes streams in label order, each with its [`Reference`]s, and gives the file; [`merge()`] makes one file of several. Equal input
-//! gives equal bytes.
+//! Writing: [`IndexWriter`] takes streams in label order, each with its [`Reference`]s, and returns the file. [`merge()`] combines several
+//! files. The output is deterministic.
 //!
-//! Reading, in pieces of the caller's choice:
-//! 1. the last [`Layout::TAIL_LEN`] bytes → [`Layout::parse`] → [`Layout::core`], the part behind the rows;
-//! 2. [`Index::open`] checks all of it and answers from it: [`Index::select`] leads from [`Matcher`]s (or a [`Question`], which is compiled once for many indexes) to a [`Selection`] of stream numbers,
-//!    [`Index::label_names`] and [`Index::label_values`] list labels;
-//! 3. [`Index::row_blocks`] says which pieces of the file hold the labels and references of a selection, [`Index::streams`] reads one.
+//! Reading, with the caller fetching only the parts it needs:
+//! 1. The last [`Layout::TAIL_LEN`] bytes → [`Layout::parse`] → [`Layout::core`], the part after the rows.
+//! 2. [`Index::open`] verifies the core. [`Index::select`] turns [`Matcher`]s into a [`Selection`] of stream numbers; a [`Question`]
+//!    compiles them once for many indexes. [`Index::label_names`] and [`Index::label_values`] list labels.
+//! 3. [`Index::row_blocks`] finds the blocks with a selection's labels and references, and [`Index::streams`] decodes one.
 //!
-//! The dictionary of labels and the streams of each are tantivy's; all of it stays inside one module. Every part has a checksum that is verified before
-//! the part is decoded, since tantivy trusts its bytes; damage is a [`FormatError`] that names the part.
+//! The label dictionary and postings use tantivy, which is confined to one module. tantivy trusts its input, so every part's checksum is
+//! verified before decoding. Corruption is reported as a [`FormatError`] that names the part.
 
 mod error;
 mod index;
@@ -39,5 +40,5 @@ pub use rows::{IndexedStream, Reference};
 pub use selection::Selection;
 pub use writer::IndexWriter;
 
-/// Streams of a row block.
+/// Streams per row block.
 pub(crate) const BLOCK_STREAMS: u32 = 32;

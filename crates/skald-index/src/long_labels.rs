@@ -3,10 +3,10 @@ use crate::wire::{Reader, put_text, put_varint};
 use crate::{BuildError, FormatError, Part};
 use skald_model::Labels;
 
-/// Most bytes of all long labels together: they are held in memory with the rest of the core.
+/// Maximum total size of long labels, which are held in memory with the rest of the core.
 const BYTES_MAX: usize = 64 << 20;
 
-/// Labels that are too long for the dictionary, which is rare: kept as text with the number of their stream, and looked at one by one.
+/// The rare labels that are too long for the dictionary. They are stored with their stream number and searched linearly.
 #[derive(Default)]
 pub(crate) struct LongLabels {
     entries: Vec<(u32, String, String)>,
@@ -14,7 +14,7 @@ pub(crate) struct LongLabels {
 }
 
 impl LongLabels {
-    /// Keeps those of a stream that the dictionary cannot hold. Streams come in ascending order.
+    /// Stores a stream's labels that do not fit the dictionary. Streams must be added in ascending order.
     pub(crate) fn add(&mut self, stream: u32, labels: &Labels) -> Result<(), BuildError> {
         for (name, value) in labels.iter().filter(|(name, value)| !terms::fits(name, value)) {
             self.bytes += name.len() + value.len();

@@ -1,30 +1,29 @@
 use crate::QueryError;
 use crate::pattern::Compiled;
 
-/// A condition on one label of a stream. A stream without the label has the empty text for it.
+/// A condition on one label of a stream. A missing label counts as the empty string.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Matcher {
     /// Name of the label.
     pub name: String,
-    /// Whether the test must not hold.
+    /// Inverts the test.
     pub negated: bool,
-    /// What the value is asked.
     pub test: Test,
 }
 
-/// A question to a label's value.
+/// A test of a label value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Test {
-    /// Whether it is this text.
+    /// Equals this string.
     Equals(String),
-    /// Whether it is one of these texts.
+    /// Equals one of these strings.
     OneOf(Vec<String>),
-    /// Whether all of it matches this regular expression, in the syntax of the `regex` crate. The dot matches line feeds, until the pattern says otherwise.
-    /// `\w`, `\d`, `\s` and `\b` are Unicode's, which takes long to compile: who means ASCII says so.
+    /// Fully matches this regular expression, in the syntax of the `regex` crate. `.` matches newlines by default. `\w`, `\d`, `\s` and
+    /// `\b` are Unicode-aware and slow to compile, so use ASCII forms if they are enough.
     Pattern(String),
 }
 
-/// Matchers made ready to be asked of any number of indexes; all must hold.
+/// Compiled matchers, reusable across indexes. All must match.
 pub struct Question(pub(crate) Vec<(String, bool, Compiled)>);
 
 impl Question {

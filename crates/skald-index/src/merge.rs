@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, HashMap};
 use std::ops::Range;
 
-/// Why an input of a merge could not be read, as its reader says it.
+/// An error from the reader of a merge input.
 pub type InputError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Most bytes of row blocks that are read at once, unless one block has more.
+/// Maximum size of one read of row blocks. A single block may exceed it.
 const READ_MAX: u64 = 256 << 10;
 
 /// Streams to merge, ascending by labels, each once.
@@ -18,12 +18,12 @@ pub struct MergeInput<'a> {
 }
 
 impl<'a> MergeInput<'a> {
-    /// Streams whose references give numbers to `objects`.
+    /// The streams' references are indices into `objects`.
     pub fn new(objects: Vec<String>, streams: impl Iterator<Item = Result<IndexedStream, InputError>> + 'a) -> Self {
         MergeInput { objects, streams: Box::new(streams) }
     }
 
-    /// All of an index, whose file `read` reads: some neighbouring row blocks at a time, from first to last.
+    /// All streams of an index. `read` fetches its row blocks in order, several at a time.
     pub fn of_index(index: &'a Index, read: impl FnMut(Range<u64>) -> Result<Bytes, InputError> + 'a) -> Self {
         let blocks = index.row_blocks(&index.select_all());
         let mut rows = IndexRows { index, read, blocks: blocks.into_iter().peekable(), waiting: Vec::new().into_iter() };
@@ -60,10 +60,10 @@ impl<R: FnMut(Range<u64>) -> Result<Bytes, InputError>> IndexRows<'_, R> {
     }
 }
 
-/// Merges inputs into one index file over all of their objects that are to be kept, in the order of their names. References to other objects are left out, and
-/// streams that have none then. What two inputs say alike of a stream and an object stands once.
+/// Merges the inputs into one index file over the objects that `keep` accepts, sorted by name. Drops references to other objects, and
+/// streams left without references. Identical references from several inputs are stored once.
 ///
-/// Cost: holds the file, and of each input what it reads at a time.
+/// Memory: the output file plus one read per input.
 ///
 /// # Errors
 /// When an input cannot be read, is not in order, or contradicts another.
@@ -98,7 +98,7 @@ pub fn merge(inputs: Vec<MergeInput<'_>>, keep: impl Fn(&str) -> bool) -> Result
     Ok(writer.finish()?)
 }
 
-/// Sorts references and leaves out what stands twice.
+/// Sorts references and removes duplicates.
 fn unite(labels: &Labels, references: &mut Vec<Reference>, names: &[String]) -> Result<(), MergeError> {
     references.sort_by_key(|reference| reference.object);
     references.dedup();
@@ -108,11 +108,11 @@ fn unite(labels: &Labels, references: &mut Vec<Reference>, names: &[String]) -> 
     }
 }
 
-/// An input, and its stream that is next.
+/// An input and its next stream.
 struct Source<'a> {
     number: usize,
     streams: Box<dyn Iterator<Item = Result<IndexedStream, InputError>> + 'a>,
-    /// By number in the input: the number in the result, if the object is kept.
+    /// Maps the input's object numbers to the output's. `None` for dropped objects.
     objects: Vec<Option<u32>>,
     next: Option<IndexedStream>,
     last: Option<Labels>,
@@ -124,7 +124,7 @@ impl<'a> Source<'a> {
         Source { number, streams: input.streams, objects, next: None, last: None }
     }
 
-    /// Goes to the next stream and tells its labels.
+    /// Advances to the next stream and returns its labels.
     fn advance(&mut self) -> Result<Option<Labels>, MergeError> {
         self.next = self.streams.next().transpose().map_err(|source| MergeError::Input { input: self.number, source })?;
         let Some(next) = &self.next else { return Ok(None) };

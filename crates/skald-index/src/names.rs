@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 /// Values of a label name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LabelValues {
-    /// These, ascending, each once.
+    /// The values, sorted and unique.
     Known(Vec<String>),
-    /// There are more values than selected streams: reading the rows of these is less work than asking each value for its streams.
+    /// There are more values than selected streams, so reading the streams' rows is cheaper than checking each value's postings.
     InRows,
 }
 
 impl Labelled<'_> {
-    /// Names of the labels of all streams, or of the selected ones, ascending.
+    /// The sorted label names of the selected streams, or of all streams for `None`.
     pub(crate) fn names(&self, selection: Option<&Selection>) -> Result<Vec<String>, FormatError> {
         let selected = selection.map(|selection| (selection, selection.len()));
         let mut names = BTreeSet::new();
@@ -30,7 +30,7 @@ impl Labelled<'_> {
         Ok(names.into_iter().collect())
     }
 
-    /// Values that all streams, or the selected ones, have for a name.
+    /// The values of label `name` in the selected streams, or in all streams for `None`.
     pub(crate) fn values(&self, name: &str, selection: Option<&Selection>) -> Result<LabelValues, FormatError> {
         let prefix = terms::pair_prefix(name);
         let selected = selection.map(|selection| (selection, selection.len()));

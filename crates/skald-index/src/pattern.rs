@@ -6,30 +6,30 @@ use regex_automata::{Anchored, Input, MatchKind, meta};
 use regex_syntax::hir::{Dot, Hir, HirKind, Look, literal};
 use tantivy_fst::Automaton;
 
-/// Bytes that one compiled program may take.
+/// Maximum size of a compiled program, in bytes.
 const PROGRAM_SIZE_MAX: usize = 10 << 20;
-/// Bytes that an automaton may take, and its making; what is larger is asked value by value. Finding out costs some milliseconds.
+/// Memory limit for building and holding a DFA. Larger patterns are tested value by value. Hitting the limit costs a few milliseconds.
 const AUTOMATON_SIZE_MAX: usize = 512 << 10;
 const DETERMINIZE_SIZE_MAX: usize = 1 << 20;
 /// How deep groups may nest.
 const NEST_MAX: u32 = 250;
 
-/// A test, made ready to be asked. Negation is the caller's.
+/// A compiled test. The caller handles negation.
 pub(crate) enum Compiled {
     /// One of these texts, in any order.
     OneOf(Vec<String>),
     Everything,
-    /// Every text but the empty one.
+    /// Any non-empty value.
     NotEmpty,
-    /// What a small automaton accepts.
+    /// A pattern that fits a small DFA.
     Automaton(Box<Dfa>),
-    /// What needs more than an automaton of bounded size.
+    /// A pattern that a size-limited DFA cannot handle.
     Regex(Box<meta::Regex>),
 }
 
 impl Compiled {
     /// # Errors
-    /// When a pattern is none, or too large.
+    /// If a pattern is invalid or too large.
     pub(crate) fn new(test: &Test) -> Result<Self, QueryError> {
         match test {
             Test::Equals(text) => Ok(Compiled::OneOf(vec![text.clone()])),
@@ -68,7 +68,7 @@ impl Compiled {
     }
 }
 
-/// Patterns that need no machine: `.*`, `.+`, and those that only a few texts match.
+/// Recognises patterns that need no regex engine: `.*`, `.+` and small sets of literals.
 fn simplify(hir: &Hir) -> Option<Compiled> {
     if let HirKind::Capture(capture) = hir.kind() {
         return simplify(&capture.sub);
@@ -135,7 +135,8 @@ impl Dfa {
     }
 }
 
-/// Accepts terms that begin with a prefix, and whose rest a [`Dfa`] accepts. The automaton itself begins behind the prefix, since the pattern may have anchors.
+/// Accepts terms made of a prefix and a value that a [`Dfa`] accepts. The DFA starts after the prefix, because the pattern may have
+/// anchors.
 pub(crate) struct PrefixedDfa<'a> {
     pub(crate) prefix: &'a [u8],
     pub(crate) dfa: &'a Dfa,
@@ -144,7 +145,7 @@ pub(crate) struct PrefixedDfa<'a> {
 /// How far a [`PrefixedDfa`] has read.
 #[derive(Clone, Copy)]
 pub(crate) enum Progress {
-    /// So much of the prefix; never all of it.
+    /// This many bytes of the prefix, but not all of it.
     Prefix(usize),
     /// All of the prefix, and some of the value.
     Value(StateID),

@@ -5,16 +5,16 @@ use skald_model::{Labels, Timestamp};
 /// One stream of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IndexedStream {
-    /// Its labels. They ascend from stream to stream.
+    /// Streams are sorted by these labels.
     pub labels: Labels,
-    /// Where its rows are, by ascending object number; an object comes once.
+    /// One per object with rows of this stream, sorted by object number.
     pub references: Vec<Reference>,
 }
 
 /// Rows of a stream in one object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Reference {
-    /// The object: its place in [`Index::objects`](crate::Index::objects).
+    /// Index into [`Index::objects`](crate::Index::objects).
     pub object: u32,
     /// Number of the stream in that object's stream table.
     pub stream: u32,
@@ -22,26 +22,25 @@ pub struct Reference {
     pub min_time: Timestamp,
     /// Time of the latest row.
     pub max_time: Timestamp,
-    /// Number of rows.
     pub rows: u64,
     /// Raw bytes of their lines.
     pub line_bytes: u64,
-    /// Bytes of their metadata, as volumes count them: of what was pushed, and some for what was derived.
+    /// Metadata bytes as counted in volumes: the pushed bytes plus a fixed size per derived value.
     pub metadata_bytes: u64,
 }
 
-/// LZ4 makes of a byte no more than this many.
+/// LZ4's maximum expansion ratio.
 const LZ4_RATIO_MAX: usize = 255;
-/// A reference takes this many bytes at least.
+/// Minimum encoded size of a reference.
 const REFERENCE_LEN_MIN: usize = 7;
 
 /// Collects the streams of a row block.
 #[derive(Default)]
 pub(crate) struct BlockBuilder {
     streams: u32,
-    /// Of each stream: length of its labels, length of its references, labels.
+    /// For each stream: the length of its labels, the length of its references, and the labels.
     labels: Vec<u8>,
-    /// Of each stream: how many references it has, and where they end in `references`.
+    /// For each stream: where its references end in `references`, and its labels.
     pending: Vec<(usize, Labels)>,
     references: Vec<Reference>,
 }
@@ -88,7 +87,7 @@ impl BlockBuilder {
     }
 }
 
-/// Reads the streams of a block that `wanted` has a bit for, the first in the lowest bit. The block's checksum was verified.
+/// Decodes the streams selected by the mask `wanted`, lowest bit first. The block's checksum must already be verified.
 pub(crate) fn read_block(
     number: u32,
     bytes: &[u8],
@@ -143,7 +142,7 @@ fn read_labels(mut reader: Reader<'_>) -> Result<Labels, FormatError> {
     Ok(labels)
 }
 
-/// Times are small numbers where references follow each other in time, as objects that were flushed one after the other do.
+/// Times are delta-encoded, which keeps them small for objects that were flushed in sequence.
 fn put_references(out: &mut Vec<u8>, base: i64, references: &[Reference]) {
     put_varint(out, references.len() as u64);
     let (mut next_object, mut stream, mut time) = (0, 0, base);

@@ -4,13 +4,13 @@ use crate::terms::{self, Blocks, Posting, Terms};
 use crate::{FormatError, Question, Selection};
 use skald_model::TimeRange;
 
-/// What an index knows of its streams' labels.
+/// An index's label data.
 pub(crate) struct Labelled<'a> {
     pub(crate) terms: &'a Terms,
     pub(crate) long: &'a LongLabels,
 }
 
-/// Streams that have a label of a name.
+/// The streams that have a label `name` with a matching value.
 struct Having<'a> {
     name: &'a str,
     value: Value<'a>,
@@ -22,18 +22,18 @@ enum Value<'a> {
     Failing(&'a Compiled),
 }
 
-/// Streams, as cheaply as they can be had.
+/// A set of streams in its cheapest representation.
 enum Found {
     Nothing,
     One(Posting),
     Many(Selection),
 }
 
-/// Of a selection that has less than this part of a posting's streams, each is looked for in the posting; else all of the posting is read.
+/// If a posting is this many times larger than the selection, seek to each selected stream instead of reading it all.
 const SPARSE: usize = 8;
 
 impl Labelled<'_> {
-    /// The streams for which all matchers hold and whose span of time reaches into the range; `span` is that of all streams.
+    /// The streams that satisfy all matchers and whose time span overlaps `range`. `span` covers all streams.
     pub(crate) fn select(&self, question: &Question, range: TimeRange, span: (i64, i64)) -> Result<Selection, FormatError> {
         if range.is_empty() {
             return Ok(Selection::none(self.terms.streams()));
@@ -52,7 +52,7 @@ impl Labelled<'_> {
         }
         let mut selection = self.required(&required)?;
         self.exclude(&mut selection, &excluded)?;
-        // The range is not empty, so something is before its end.
+        // The range is not empty, so the subtraction cannot overflow.
         let (first, last) = (range.start.0, range.end.0 - 1);
         if (span.0 < first || span.1 > last) && !selection.is_empty() {
             self.terms.retain_overlapping(&mut selection, first, last);
@@ -60,7 +60,7 @@ impl Labelled<'_> {
         Ok(selection)
     }
 
-    /// Streams that have all of these labels: first what a look-up tells, and only for streams that are left then what has to be searched for.
+    /// The streams that have all of these labels. Direct lookups run first; searches run only if any streams remain.
     fn required(&self, labels: &[Having<'_>]) -> Result<Selection, FormatError> {
         let (mut postings, mut selections) = (Vec::new(), Vec::new());
         for label in labels.iter().filter(|label| label.is_one_look_up()) {
@@ -111,7 +111,7 @@ impl Labelled<'_> {
         selection.len() * SPARSE < posting.len() as usize
     }
 
-    /// Streams that stand in all postings; all streams if there is no posting. The rarest leads, the others skip to its streams.
+    /// Intersects postings, led by the shortest while the others seek. With no postings, returns all streams.
     fn intersect(&self, mut postings: Vec<Posting>) -> Result<Selection, FormatError> {
         postings.retain(|posting| posting.len() < self.terms.streams());
         postings.sort_by_key(Posting::len);
@@ -187,7 +187,7 @@ impl Labelled<'_> {
         }
     }
 
-    /// Streams with a value that the dictionary holds and the test passes.
+    /// Adds the streams whose dictionary value passes `test`.
     fn find_values(&self, name: &str, test: &Compiled, union: &mut Union<'_>) -> Result<(), FormatError> {
         let prefix = terms::pair_prefix(name);
         match test {
@@ -205,7 +205,7 @@ impl Labelled<'_> {
         }
     }
 
-    /// Whether one of the selected streams stands in the posting.
+    /// Whether the posting contains any selected stream.
     pub(crate) fn meets(
         &self,
         selection: &Selection,
@@ -230,7 +230,7 @@ impl Labelled<'_> {
 }
 
 impl Having<'_> {
-    /// Whether one look into the dictionary finds all of them.
+    /// Whether a single dictionary lookup is enough.
     fn is_one_look_up(&self) -> bool {
         match self.value {
             Value::Any | Value::Passing(Compiled::Everything | Compiled::NotEmpty) => true,
@@ -240,7 +240,7 @@ impl Having<'_> {
     }
 }
 
-/// Brings postings together; one alone stays as it is.
+/// A union of postings. A single posting is kept as it is.
 struct Union<'a> {
     blocks: Blocks<'a>,
     streams: u32,
@@ -277,7 +277,7 @@ impl Union<'_> {
         Ok(())
     }
 
-    /// The streams so far, to which single ones can be added. Only before postings.
+    /// The streams so far, for adding individual ones. Must be called before adding postings.
     fn many(&mut self) -> &mut Selection {
         if !matches!(self.found, Found::Many(_)) {
             self.found = Found::Many(Selection::none(self.streams));

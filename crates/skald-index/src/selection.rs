@@ -1,7 +1,7 @@
 use crate::BLOCK_STREAMS;
 use std::fmt;
 
-/// Streams of one index, by number: one bit for each stream that the index has.
+/// A bit set of the stream numbers in one index.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Selection {
     words: Vec<u64>,
@@ -9,7 +9,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// No stream of `streams`.
+    /// An empty selection out of `streams` streams.
     pub(crate) fn none(streams: u32) -> Self {
         Selection { words: vec![0; (streams as usize).div_ceil(64)], streams }
     }
@@ -23,12 +23,11 @@ impl Selection {
         all
     }
 
-    /// How many streams are selected. Cost: a look at each word of 64 streams.
+    /// The number of selected streams. Scans one word per 64 streams.
     pub fn len(&self) -> usize {
         self.words.iter().map(|word| word.count_ones() as usize).sum()
     }
 
-    /// Whether none is selected.
     pub fn is_empty(&self) -> bool {
         self.words.iter().all(|word| *word == 0)
     }
@@ -49,7 +48,7 @@ impl Selection {
         self
     }
 
-    /// Selects a stream. A number that the index does not have changes nothing.
+    /// Selects a stream. Ignores numbers that are out of range.
     pub(crate) fn insert(&mut self, stream: u32) {
         if stream < self.streams {
             self.words[stream as usize / 64] |= 1 << (stream % 64);
@@ -88,7 +87,7 @@ impl Selection {
     }
 }
 
-/// Places of the bits set in `word`, ascending.
+/// Positions of the set bits in `word`, ascending.
 pub(crate) fn ones(mut word: u64) -> impl Iterator<Item = u32> {
     std::iter::from_fn(move || {
         let bit = (word != 0).then(|| word.trailing_zeros())?;

@@ -1,7 +1,8 @@
-//! The one place that knows tantivy: a dictionary of labels, the streams of each, and each stream's span of time.
+//! The only module that uses tantivy. It stores the label dictionary, the postings and each stream's time span.
 //!
-//! A stream is a tantivy document, its number the document's. Its terms are, for each label, the *pair* `v` + name + `FF` + value and the *name* `n` + name; no
-//! UTF-8 text has a byte FF, so no two labels have the same term. Names sort before pairs, the pairs of a name stand together in the order of the values.
+//! Each stream is a tantivy document with the same number. Each label adds two terms: the *pair* `v` + name + `FF` + value, and the *name*
+//! `n` + name. UTF-8 never contains the byte FF, so terms are unambiguous. Names sort before pairs, and a name's pairs are adjacent and
+//! sorted by value.
 
 mod build;
 mod directory;
@@ -13,13 +14,13 @@ pub(crate) use read::{Blocks, Posting, Terms};
 use tantivy::TantivyError;
 use tantivy::schema::{BytesOptions, Field, NumericOptions, Schema};
 
-/// tantivy's files that are kept, by their extension; the last is its description of the index. The document store is empty and is not kept.
+/// Extensions of the tantivy segment files that are stored. The document store is empty and is omitted.
 const FILES: [&str; 5] = ["term", "idx", "fast", "fieldnorm", "pos"];
-/// Files of an index: those and `meta.json`.
+/// The segment files plus `meta.json`.
 pub(crate) const FILE_COUNT: usize = FILES.len() + 1;
-/// Name of the segment in the files: tantivy draws a random one.
+/// A fixed segment name that replaces tantivy's random one.
 const SEGMENT: &str = "00000000-0000-0000-0000-000000000000";
-/// Longest term. tantivy cuts terms of more than 65,535 bytes without a word.
+/// Maximum term length. tantivy silently truncates terms over 65,535 bytes.
 const TERM_MAX: usize = 32 << 10;
 const NAME: u8 = b'n';
 const PAIR: u8 = b'v';
@@ -31,14 +32,14 @@ pub(crate) fn fits(name: &str, value: &str) -> bool {
     name.len() + value.len() + 2 <= TERM_MAX
 }
 
-/// The term of all streams that have the label. It is in the dictionary only if [`fits`] says so.
+/// The term for a label. It is in the dictionary only if the label [`fits`].
 pub(crate) fn pair(name: &str, value: &str) -> Vec<u8> {
     let mut term = pair_prefix(name);
     term.extend_from_slice(value.as_bytes());
     term
 }
 
-/// How the pairs of a name begin.
+/// The common prefix of a name's pair terms.
 pub(crate) fn pair_prefix(name: &str) -> Vec<u8> {
     let mut term = Vec::with_capacity(name.len() + 2);
     term.push(PAIR);
@@ -55,7 +56,7 @@ pub(crate) fn name(name: &str) -> Vec<u8> {
     term
 }
 
-/// How the terms of names begin.
+/// The common prefix of all name terms.
 pub(crate) fn name_prefix() -> Vec<u8> {
     vec![NAME]
 }
@@ -74,7 +75,7 @@ fn schema() -> (Schema, Fields) {
     (builder.build(), Fields { terms, min_time, max_time })
 }
 
-/// Both of tantivy's errors as text, on one line.
+/// Formats a tantivy error on one line.
 fn text(err: impl Into<TantivyError>) -> String {
     err.into().to_string().replace('\n', " ")
 }

@@ -9,7 +9,7 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Appends a signed number, small ones of either sign short.
+/// Appends a zigzag-encoded varint.
 pub(crate) fn put_signed(out: &mut Vec<u8>, value: i64) {
     put_varint(out, ((value << 1) ^ (value >> 63)) as u64);
 }
@@ -20,7 +20,7 @@ pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Takes values off the front of a part; every failure names the part.
+/// Reads values from a part. Every error names the part.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
     part: Part,
@@ -82,12 +82,12 @@ impl<'a> Reader<'a> {
         Ok((value >> 1) as i64 ^ -((value & 1) as i64))
     }
 
-    /// A number of 32 bits.
+    /// A varint that must fit in 32 bits.
     pub(crate) fn small(&mut self, what: &'static str) -> Result<u32, FormatError> {
         u32::try_from(self.varint()?).map_err(|_| self.malformed(what))
     }
 
-    /// A number of things that take at least `each` bytes, so that it is safe to reserve room for them.
+    /// Reads a count of items of at least `each` bytes. It is checked against the remaining input, so it is safe to allocate for.
     pub(crate) fn count(&mut self, each: usize) -> Result<usize, FormatError> {
         let count = self.varint()?;
         if count > (self.rest.len() / each) as u64 { Err(self.malformed("a count passes the bytes there are")) } else { Ok(count as usize) }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use skald_model::{Labels, Timestamp};
 use std::collections::HashSet;
 
-/// Most streams of an index.
+/// Maximum number of streams per index.
 const STREAMS_MAX: u32 = 1 << 30;
-/// Most objects that an index can refer to.
+/// Maximum number of objects per index.
 const OBJECTS_MAX: usize = 1 << 24;
 
 /// Writes an index file, on the caller's thread and in memory: it holds the file, and about 100 bytes more for each stream.
@@ -19,7 +19,7 @@ pub struct IndexWriter {
     span: (i64, i64),
     last: Option<Labels>,
     block: BlockBuilder,
-    /// What the file begins with: the row blocks.
+    /// The start of the file: the row blocks.
     out: Vec<u8>,
     row_table: Vec<u8>,
     long: LongLabels,
@@ -28,7 +28,7 @@ pub struct IndexWriter {
 }
 
 impl IndexWriter {
-    /// Begins an index over these objects, to which references give numbers in this order.
+    /// Starts an index. References identify objects by their position in `objects`.
     ///
     /// # Errors
     /// When an object is named twice.
@@ -54,10 +54,10 @@ impl IndexWriter {
         })
     }
 
-    /// Adds a stream, whose labels come after those of the stream before, with its references in any order.
+    /// Adds a stream. Streams must be in ascending label order; references may be in any order.
     ///
     /// # Errors
-    /// When streams are not in order, or references make no sense. The writer is of no use then.
+    /// If streams are out of order or references are invalid. The writer is unusable afterwards.
     pub fn add(&mut self, labels: &Labels, references: &[Reference]) -> Result<(), BuildError> {
         if self.last.as_ref().is_some_and(|last| last >= labels) {
             return Err(BuildError::StreamOrder { labels: labels.clone() });
@@ -106,10 +106,10 @@ impl IndexWriter {
         self.row_table.extend_from_slice(&crc32fast::hash(&self.out[start..]).to_le_bytes());
     }
 
-    /// Ends the file and gives all of it.
+    /// Finishes and returns the file.
     ///
     /// # Errors
-    /// When a part is larger than the format can say.
+    /// If a part exceeds the format's limits.
     pub fn finish(mut self) -> Result<Bytes, BuildError> {
         if !self.block.is_empty() {
             self.end_block();

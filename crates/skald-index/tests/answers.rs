@@ -1,4 +1,4 @@
-//! Whatever streams an index has, its answers are those of a plain evaluator.
+//! For any set of streams, the index gives the same results as a naive evaluator.
 
 mod common;
 

@@ -1,4 +1,4 @@
-//! Bytes that are not what was written are an error: never a panic, and never another answer.
+//! Corrupt bytes must cause an error, never a panic or a wrong result.
 
 mod common;
 

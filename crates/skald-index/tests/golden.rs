@@ -1,4 +1,4 @@
-//! Files kept in `tests/golden` pin the format: they are written byte by byte as they stand there, and read.
+//! The files in `tests/golden` pin the format: the writer must reproduce them byte for byte, and the reader must read them.
 //!
 //! `SKALD_WRITE_GOLDEN=1 cargo test -p skald-index --test golden` writes them anew; do that only together with a new format version, or after a
 //! change to how (not what) is written that `docs/formats/index.md` records. tantivy writes its own version into its files.
@@ -30,7 +30,7 @@ fn tiny() -> Vec<IndexedStream> {
     vec![IndexedStream { labels: labels(&[("app", "api")]), references: vec![reference(0, 0)] }]
 }
 
-/// Several row blocks, postings of more than one block, a label too long for the dictionary, and times at their ends.
+/// Several row blocks, multi-block postings, a label too long for the dictionary, and extreme timestamps.
 fn mixed() -> Vec<IndexedStream> {
     let long = "long ".repeat(8_000);
     let stream = |number: i64| {

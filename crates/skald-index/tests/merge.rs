@@ -1,4 +1,4 @@
-//! A merged index is the index that all streams together would have had.
+//! A merged index equals one built from all streams at once.
 
 mod common;
 
@@ -28,7 +28,7 @@ proptest! {
 
     #[test]
     fn merged_inputs_are_as_if_built_at_once(parts in proptest::collection::vec(streams(), 0..4), dropped in 0u32..8) {
-        // The first part comes twice: as an index, and as streams that say the same.
+        // The first part appears twice: as an index and as equivalent streams.
         let parts: Vec<_> = parts.iter().enumerate().chain(parts.first().map(|part| (0, part))).collect();
         let inputs: Vec<(Vec<String>, Vec<IndexedStream>)> =
             parts.iter().map(|(number, streams)| (object_names().iter().map(|name| format!("{name}-{number}")).collect(), (*streams).clone())).collect();

@@ -5,7 +5,7 @@ use std::path::Path;
 use tantivy::directory::RamDirectory;
 use tantivy::{Directory, Index, IndexSettings, SingleSegmentIndexWriter, TantivyDocument, TantivyError};
 
-/// Memory that the writer's hash table begins with; it grows as terms come.
+/// Initial memory for the writer's hash table, which grows as needed.
 const TABLE_BYTES: usize = 1 << 20;
 
 /// Collects streams on the caller's thread and in memory.
@@ -19,7 +19,7 @@ impl TermsBuilder {
     pub(crate) fn new() -> Result<Self, BuildError> {
         let (schema, fields) = schema();
         let directory = RamDirectory::create();
-        // Else the (empty) document store would be compressed on a thread of its own.
+        // Otherwise tantivy would start a thread to compress the empty document store.
         let settings = IndexSettings { docstore_compress_dedicated_thread: false, ..IndexSettings::default() };
         let writer = Index::builder().schema(schema).settings(settings).single_segment_index_writer(directory.clone(), TABLE_BYTES);
         Ok(TermsBuilder { writer: writer.map_err(refused)?, directory, fields })

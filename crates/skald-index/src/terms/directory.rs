@@ -22,7 +22,7 @@ impl Files {
     }
 }
 
-/// The document store is opened with every segment and never looked into: any sound file stands in for it.
+/// tantivy opens the document store with every segment but never reads it, so any valid file can stand in.
 fn place(extension: &str) -> Option<usize> {
     FILES.iter().position(|known| *known == if extension == "store" { "pos" } else { extension })
 }
@@ -70,7 +70,7 @@ impl Directory for Files {
         Err(LockError::wrap_io_error(read_only()))
     }
 
-    /// Nothing ever changes, so nobody is ever called.
+    /// The files never change, so the callback is never called.
     fn watch(&self, _: WatchCallback) -> tantivy::Result<WatchHandle> {
         Ok(WatchHandle::empty())
     }

@@ -10,7 +10,7 @@ use tantivy::schema::IndexRecordOption;
 use tantivy::{DocSet, Index, InvertedIndexReader, SegmentReader, TERMINATED, TantivyError};
 use tantivy_fst::Automaton;
 
-/// The dictionary of an index file, and what it leads to.
+/// An index file's dictionary, postings and stream time spans.
 pub(crate) struct Terms {
     index: Arc<InvertedIndexReader>,
     min_times: Arc<dyn ColumnValues<i64>>,
@@ -18,7 +18,7 @@ pub(crate) struct Terms {
     streams: u32,
 }
 
-/// Where the streams of a term stand.
+/// The location of a term's posting list.
 #[derive(Clone)]
 pub(crate) struct Posting(TermInfo);
 
@@ -29,9 +29,9 @@ impl Posting {
     }
 }
 
-/// Streams whose times are looked at together.
+/// Number of streams whose times are checked together.
 const BLOCK: usize = BLOCK_STREAMS as usize;
-/// From more wanted ones of these on, the times of all are read in one go.
+/// If more streams than this are selected in a block, all its times are read at once.
 const RANGE_READ_MIN: u32 = 4;
 
 fn unreadable(err: impl Into<TantivyError>) -> FormatError {
@@ -70,7 +70,7 @@ impl Terms {
     /// Walks through the terms that begin with `prefix` (which does not end in FF FF), ascending.
     ///
     /// # Errors
-    /// Also when terms do not ascend.
+    /// Also fails if the terms are out of order.
     pub(crate) fn scan(&self, prefix: &[u8], mut each: impl FnMut(&[u8], Posting) -> Result<(), FormatError>) -> Result<(), FormatError> {
         let range = self.index.terms().range().ge(prefix).lt(successor(prefix));
         let mut stream = range.into_stream().map_err(unreadable)?;
@@ -116,12 +116,12 @@ impl Terms {
         Ok(place(&successor(prefix))?.saturating_sub(place(prefix)?))
     }
 
-    /// The streams of a posting, ascending, with a way to skip.
+    /// A seekable cursor over a posting's streams, in ascending order.
     pub(crate) fn walk(&self, posting: &Posting) -> Result<Streams, FormatError> {
         self.index.read_postings_from_terminfo(&posting.0, IndexRecordOption::Basic).map(Streams).map_err(unreadable)
     }
 
-    /// Reads many postings whole, one after the other: less work for each than [`Terms::walk`].
+    /// A reader for scanning many postings in full. Cheaper per posting than [`Terms::walk`].
     pub(crate) fn blocks(&self) -> Blocks<'_> {
         Blocks { terms: self, postings: None }
     }
@@ -153,25 +153,25 @@ impl Terms {
     }
 }
 
-/// The first text behind all those that begin with `prefix`.
+/// An exclusive upper bound for the terms that start with `prefix`.
 fn successor(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     match end.last_mut() {
         Some(last) if *last < u8::MAX => *last += 1,
-        // Behind the separator stands UTF-8, so that another FF is behind everything.
+        // Only UTF-8 follows the separator, so a second FF sorts after every value.
         _ => end.push(u8::MAX),
     }
     end
 }
 
-/// Reads postings one after the other, and makes room for them once.
+/// Reads postings in turn, reusing one buffer.
 pub(crate) struct Blocks<'a> {
     terms: &'a Terms,
     postings: Option<BlockSegmentPostings>,
 }
 
 impl Blocks<'_> {
-    /// Calls `each` with blocks of ascending streams, until it says that it has seen enough.
+    /// Calls `each` with blocks of ascending stream numbers until it asks to stop.
     pub(crate) fn read(&mut self, posting: &Posting, mut each: impl FnMut(&[u32]) -> bool) -> Result<(), FormatError> {
         let index = &self.terms.index;
         let postings = match self.postings.take() {
@@ -192,7 +192,7 @@ impl Blocks<'_> {
     }
 }
 
-/// The streams of one term, from the first on.
+/// A cursor over one term's streams.
 pub(crate) struct Streams(SegmentPostings);
 
 impl Streams {
@@ -201,7 +201,7 @@ impl Streams {
         Some(self.0.doc()).filter(|stream| *stream != TERMINATED)
     }
 
-    /// Goes to the first stream that is not before `stream`.
+    /// Advances to the first stream at or after `stream`.
     pub(crate) fn seek(&mut self, stream: u32) -> Option<u32> {
         if self.0.doc() < stream {
             self.0.seek(stream);

@@ -37,7 +37,7 @@ pub fn rows(index: &Index, file: &Bytes, selection: &Selection) -> Result<Vec<In
     Ok(streams)
 }
 
-/// Matchers and a range, asked of streams without any index.
+/// Evaluates matchers and a range without an index.
 pub struct Plain<'a> {
     matchers: Vec<(&'a Matcher, Option<regex::Regex>)>,
     range: TimeRange,
@@ -117,7 +117,7 @@ pub fn ranges() -> impl Strategy<Value = TimeRange> {
     prop_oneof![2 => Just(TimeRange::ALL), 3 => some]
 }
 
-/// What the labels of some streams are, seen without any index.
+/// The streams' label names, computed without an index.
 pub fn names_of<'a>(streams: impl Iterator<Item = &'a IndexedStream>) -> Vec<String> {
     let names: BTreeSet<&str> = streams.flat_map(|stream| stream.labels.iter()).map(|(name, _)| name).collect();
     names.into_iter().map(str::to_owned).collect()
