@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-/// How long a resolved alert is told of again, in case that the first message was lost.
+/// How long a resolved alert is resent, in case the first notification was lost.
 const RESOLVED_STAYS: Duration = Duration::from_secs(15 * 60);
 
 pub(crate) type Texts = BTreeMap<String, String>;
@@ -27,22 +27,22 @@ pub(crate) struct Alert {
     #[serde(skip)]
     pub(crate) value: f64,
     pub(crate) state: State,
-    /// Since when its expression holds.
+    /// When its expression became true.
     pub(crate) active_at: i64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) resolved_at: Option<i64>,
-    /// Since when it fires though its expression no longer holds.
+    /// When `keep_firing_for` started to keep it firing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) kept_since: Option<i64>,
     /// When it was last queued in its present state.
     #[serde(skip)]
     sent_at: Option<i64>,
-    /// The last `sent_at` that is known to have left the queues. A restart loses the queues, and goes on from this.
+    /// The last `sent_at` known to have left the queues. A restart loses the queues and resumes from here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delivered_at: Option<i64>,
 }
 
-/// A sample that the expression of a rule gave.
+/// A sample returned by a rule's expression.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Found {
     pub(crate) labels: Texts,
@@ -50,7 +50,7 @@ pub(crate) struct Found {
     pub(crate) value: f64,
 }
 
-/// How long an expression has to hold before its alerts fire, and how long they fire on afterwards.
+/// A rule's `for` and `keep_firing_for`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Patience {
     pub(crate) lasts: Duration,
@@ -70,7 +70,7 @@ pub(crate) fn passed(since: i64, at: Timestamp) -> Duration {
 }
 
 impl Alerts {
-    /// Those that were kept somewhere.
+    /// Restores saved alerts.
     pub(crate) fn of(alerts: Vec<Alert>) -> Self {
         let mut all = Alerts::default();
         for alert in alerts {
@@ -80,12 +80,12 @@ impl Alerts {
         all
     }
 
-    /// Of two with the same labels the older comes first.
+    /// If two alerts have the same labels, the older comes first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Alert> {
         self.superseded.values().chain(self.current.values())
     }
 
-    /// Takes in what the expression gave at a time: all that holds then.
+    /// Applies an evaluation result. `found` must list every alert whose expression is true at `at`.
     pub(crate) fn update(&mut self, found: Vec<Found>, patience: Patience, at: Timestamp) {
         let mut holds = BTreeMap::new();
         for Found { labels, annotations, value } in found {
@@ -128,7 +128,7 @@ impl Alerts {
         self.current.retain(|_, alert| alert.state != State::Pending);
     }
 
-    /// Notes that nothing of what was sent is still in a queue.
+    /// Records that everything sent so far has left the queues.
     pub(crate) fn confirm_delivery(&mut self) {
         self.superseded.retain(|_, alert| alert.sent_at.is_none());
         self.current.values_mut().for_each(|alert| alert.delivered_at = alert.sent_at);
@@ -147,7 +147,7 @@ impl Alerts {
         self.update(Vec::new(), Patience { lasts: Duration::ZERO, keep_firing_for: Duration::ZERO }, at);
     }
 
-    /// The alerts that are to be told of now: new ones, those that changed, and all others again after `every`.
+    /// The alerts to send now: new or changed ones, and others last sent at least `every` ago.
     pub(crate) fn take_due(&mut self, at: Timestamp, every: Duration) -> Vec<Alert> {
         let unsent = self.superseded.values_mut().filter(|alert| alert.sent_at.is_none());
         let due = unsent.chain(self.current.values_mut().filter(|alert| alert.is_due(at, every)));
@@ -166,7 +166,7 @@ impl Alert {
         }
     }
 
-    /// Whether there is still something to be told of it.
+    /// Updates an alert whose expression is no longer true. Returns whether to keep it.
     fn no_longer_holds(&mut self, patience: Patience, at: Timestamp) -> bool {
         match self.state {
             State::Pending => return false,
@@ -197,7 +197,7 @@ mod tests {
         values.iter().map(|value| Found { labels: labels(value), annotations: Texts::new(), value: 1.0 }).collect()
     }
 
-    /// What is told minute by minute of an alert that is found in some of them: `F` firing, `R` resolved, `p` pending, `-` nothing.
+    /// Checks an alert's notifications minute by minute: `F` firing, `R` resolved, `p` pending, `-` nothing.
     #[track_caller]
     fn check(lasts: u64, keep_firing_for: u64, holds: &str, want: &str) {
         let minutes = |minutes: u64| Duration::from_secs(60 * minutes);

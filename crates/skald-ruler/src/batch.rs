@@ -23,7 +23,7 @@ pub(crate) struct Batching {
 #[derive(Default)]
 struct Batch {
     queries: Vec<TaggedQuery>,
-    /// Who waits, and for how many of the results.
+    /// Each waiting caller and its number of queries.
     callers: Vec<(oneshot::Sender<Results>, usize)>,
 }
 

@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Something that is wrong in a file.
+/// An error or warning in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     /// Line and column, from 1.
@@ -32,7 +32,7 @@ pub struct Checked {
 /// Reads and validates a rule file.
 ///
 /// # Errors
-/// Everything that is wrong with it, in the order of the file.
+/// All problems, in file order.
 pub fn check(text: &str) -> Result<Checked, Vec<Finding>> {
     let file = read::<Option<RuleFile>>(text).map_err(|finding| vec![finding])?.unwrap_or_default();
     let places: FilePlaces = read(text).unwrap_or_default();
@@ -67,7 +67,7 @@ struct FilePlaces {
     groups: Vec<Spanned<Places>>,
 }
 
-/// Where the parts of a group or a rule are.
+/// Source locations of the parts of a group or rule.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Places {

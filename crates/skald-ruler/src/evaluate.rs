@@ -1,4 +1,4 @@
-//! One evaluation of a group: queries, templates, and what the results do to the state of each rule.
+//! Evaluates a group once: runs queries and templates, and updates each rule's state.
 
 use crate::alert::{Alerts, Found, Patience, Texts};
 use crate::batch::Results;
@@ -12,10 +12,9 @@ use skald_rpc::{Querier, Sample, TaggedQuery, Unanswered};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Prometheus' marker for a series that has ended: a NaN that no computation gives.
+/// Prometheus's staleness marker: a NaN that no computation produces.
 pub(crate) const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
-/// Whose rules are evaluated, and over what.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) querier: &'a dyn Querier,
@@ -41,7 +40,7 @@ struct CompiledRule {
     annotations: Vec<(String, Template)>,
 }
 
-/// What the evaluations of a rule have left.
+/// A rule's state between evaluations.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RuleState {
     pub(crate) alerts: Alerts,
@@ -78,7 +77,7 @@ impl Compiled {
         uses
     }
 
-    /// By rule, the alerts or series for the answers that its queries had at a time.
+    /// Turns each rule's query result into alerts or series.
     pub(crate) async fn find(&self, context: Context<'_>, answers: Results, at: Timestamp) -> Vec<Result<Vec<Found>, Unanswered>> {
         let mut results = Vec::with_capacity(self.rules.len());
         for (number, answer) in answers.into_iter().enumerate() {

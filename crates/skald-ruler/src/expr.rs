@@ -1,4 +1,4 @@
-//! What the ruler reads from the expression of a rule.
+//! Analysis of rule expressions.
 
 use crate::alert::Texts;
 use skald_logql::ast::{Expr, LabelFilter, LogExpr, MatchOp, Matcher, MetricExpr, RangeAggregation, RangeOp, Stage};
@@ -11,7 +11,7 @@ pub(crate) fn parse(text: &str) -> Option<MetricExpr> {
     }
 }
 
-/// The expression and all inside it, from left to right.
+/// The expression and all its subexpressions, from left to right.
 fn nodes(expr: &MetricExpr) -> impl Iterator<Item = &MetricExpr> {
     let mut left = vec![expr];
     std::iter::from_fn(move || {
@@ -30,14 +30,14 @@ pub(crate) fn ranges(expr: &MetricExpr) -> impl Iterator<Item = &RangeAggregatio
     nodes(expr).filter_map(|node| if let MetricExpr::Range(range) = node { Some(range) } else { None })
 }
 
-/// The selector, in one spelling for any order of its matchers.
+/// The selector in canonical form, with sorted matchers.
 pub(crate) fn selector(log: &LogExpr) -> String {
     let mut matchers = log.matchers.clone();
     matchers.sort_by_cached_key(ToString::to_string);
     LogExpr { matchers, stages: Vec::new() }.to_string()
 }
 
-/// The log query for the lines behind one series of the result: the first that the expression counts, narrowed to the labels of the series.
+/// The log query for the lines that produced one result series: the expression's first counted log query, narrowed to the series' labels.
 pub(crate) fn lines_behind(expr: &MetricExpr, series: &Texts, at: Timestamp) -> Option<(String, TimeRange)> {
     let range = ranges(expr).find(|range| range.op != RangeOp::AbsentOverTime)?;
     let is_added_later = |name: &String| {

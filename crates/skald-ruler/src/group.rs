@@ -1,4 +1,4 @@
-//! Rules as people write them, and what is wrong with them.
+//! Rule definitions and their validation.
 
 use crate::Finding;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -18,7 +18,7 @@ const DEPTH_MAX: usize = 12;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleFile {
-    /// Under which a client sets the groups; else that is the file's name.
+    /// The namespace that a client uploads the groups to. Defaults to the file name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
     #[serde(deserialize_with = "or_empty")]
@@ -30,23 +30,23 @@ pub struct RuleFile {
 #[serde(default, deny_unknown_fields)]
 pub struct Group {
     pub name: String,
-    /// Time between two evaluations; zero leaves it to the configuration.
+    /// Time between evaluations; zero for the configured default.
     #[serde(with = "as_text", skip_serializing_if = "Duration::is_zero")]
     pub interval: Duration,
-    /// How far in the past the rules look, so that late lines are there.
+    /// How far into the past to shift queries, to allow for late lines.
     #[serde(with = "as_text", skip_serializing_if = "Duration::is_zero")]
     pub query_offset: Duration,
-    /// Most alerts of a rule; zero is no limit.
+    /// Maximum number of alerts or series per rule; zero for no limit.
     #[serde(skip_serializing_if = "is_zero")]
     pub limit: usize,
-    /// For all rules.
+    /// Labels for every rule in the group.
     #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
     #[serde(deserialize_with = "or_empty")]
     pub rules: Vec<Rule>,
 }
 
-/// One rule: of `record` and `alert` it has one.
+/// A rule. Exactly one of `record` and `alert` is set.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rule {
@@ -66,7 +66,7 @@ pub struct Rule {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What is wrong with a rule or its group, in the words that clients know.
+/// A validation error for a rule or group, with the message that clients expect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct WrongRule(pub String);
@@ -75,7 +75,7 @@ fn is_zero(number: &usize) -> bool {
     *number == 0
 }
 
-/// A key without a value, as generated files often have them, counts as left out.
+/// Treats a key without a value as absent. Generated files often have them.
 pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(deserializer: D) -> Result<T, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
@@ -101,7 +101,7 @@ pub(crate) mod as_text {
 /// Reads groups by namespace, as a server lists them.
 ///
 /// # Errors
-/// When it is no such list, with line and column.
+/// If the input cannot be parsed. The error has line and column.
 pub fn namespaces(text: &str) -> Result<BTreeMap<String, Vec<Group>>, WrongRule> {
     Ok(read(text)?)
 }
@@ -132,12 +132,12 @@ impl Group {
     /// Reads one group, as clients send it.
     ///
     /// # Errors
-    /// When it is none, with line and column.
+    /// If the input cannot be parsed. The error has line and column.
     pub fn parse(text: &str) -> Result<Self, WrongRule> {
         Ok(read(text)?)
     }
 
-    /// What is wrong with it, each with the number of its rule, if it is about one.
+    /// All validation errors, each with its rule's index if it concerns a rule.
     pub(crate) fn problems(&self) -> Vec<(Option<usize>, Part<'_>, String)> {
         let mut found = Vec::new();
         if self.name.is_empty() {
@@ -155,7 +155,7 @@ impl Group {
 }
 
 impl Rule {
-    /// Its name, whatever it is.
+    /// The alert name or recorded metric name.
     pub fn name(&self) -> &str {
         if self.record.is_empty() { &self.alert } else { &self.record }
     }
@@ -209,7 +209,7 @@ fn wrong_template(text: &str, owner: &str) -> Option<String> {
     try_template(text).err().map(|why| format!("could not parse template of {owner}: {why}"))
 }
 
-/// Compiles a template, and tries it: a variable that there is not shows only then.
+/// Compiles and renders a template, because undefined variables are detected only when rendering.
 fn try_template(text: &str) -> Result<(), String> {
     let template = Template::compile("alert", text, Dialect::Alert)?;
     let labels = &LabelMap::of_alert(&[], 0.0, &[], "");
@@ -219,7 +219,7 @@ fn try_template(text: &str) -> Result<(), String> {
     }
 }
 
-/// Why no rule can have an expression.
+/// Why the expression is invalid in a rule, if it is.
 fn wrong_expression(text: &str) -> Option<String> {
     let expr = match skald_logql::parse(text) {
         Ok(expr) => expr,

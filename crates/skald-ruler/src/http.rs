@@ -1,4 +1,4 @@
-//! The calls by which clients set rules and look at alerts: Loki's, and those of Prometheus that Grafana reads.
+//! The API for managing rules and viewing alerts: Loki's endpoints, and the Prometheus ones that Grafana reads.
 
 use crate::alert::{Alert, State as AlertState};
 use crate::evaluate::RuleState;
@@ -120,7 +120,7 @@ async fn group(
     Ok(yaml(&plain(&found.ok_or(RegistryError::NotFound(NO_GROUP))?.group)))
 }
 
-/// What clients get for a change.
+/// Triggers a reload and returns the response to a change.
 fn accepted(ruler: &Ruler) -> Response {
     ruler.0.changed.notify_one();
     (StatusCode::ACCEPTED, axum::Json(json!({"status": "success", "data": null, "errorType": "", "error": ""}))).into_response()
@@ -186,7 +186,7 @@ async fn remove(ruler: &Ruler, tenant: &TenantId, none: &'static str, is_meant: 
     Ok(accepted(ruler))
 }
 
-/// An answer as Prometheus gives it.
+/// A response in Prometheus's format.
 fn answer(status: StatusCode, data: Value, error: &str) -> Response {
     let (word, kind) = if status.is_success() { ("success", "") } else { ("error", "bad_data") };
     (status, axum::Json(json!({"status": word, "data": data, "errorType": kind, "error": error}))).into_response()
@@ -243,7 +243,7 @@ async fn alerts(State(ruler): State<Ruler>, extensions: Extensions) -> Response 
     answer(StatusCode::OK, json!({ "alerts": alerts }), "")
 }
 
-/// The time of what has not happened, as Go writes it.
+/// Go's zero time, used for events that have not happened.
 fn never() -> String {
     "0001-01-01T00:00:00Z".to_owned()
 }
@@ -286,7 +286,7 @@ fn shown_rule(rule: &Rule, state: &RuleState, send_error: Option<&String>, warni
     shown
 }
 
-/// Alerts that are not over.
+/// The pending and firing alerts.
 fn shown_alerts(state: &RuleState) -> Vec<Value> {
     let show = |alert: &Alert| {
         json!({
@@ -300,7 +300,7 @@ fn shown_alerts(state: &RuleState) -> Vec<Value> {
     state.alerts.iter().filter(|alert| alert.state != AlertState::Resolved).map(show).collect()
 }
 
-/// As Go writes a number with an exponent: `1e+00`.
+/// Formats in Go's exponent notation: `1e+00`.
 fn scientific(value: f64) -> String {
     if !value.is_finite() {
         return if value.is_nan() { "NaN".to_owned() } else { format!("{}Inf", if value > 0.0 { '+' } else { '-' }) };

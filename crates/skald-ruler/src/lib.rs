@@ -7,7 +7,7 @@
 //! - `running` is the task of a group: it follows the `schedule`, catches up, and keeps its state in the object store (`saved`).
 //! - `send` delivers alerts and samples.
 //!
-//! An answer that may lack entries changes no alert: it neither fires nor resolves one.
+//! A possibly incomplete query result never fires or resolves an alert.
 
 mod alert;
 mod batch;

@@ -6,7 +6,7 @@ use skald_logql::ast::{BinaryExpr, BinaryOp, LineOp, LineOperand, LogExpr, Match
 use skald_logql::exec::Selector;
 use skald_model::{Labels, RowsBuilder, TimeRange, Timestamp};
 
-/// What the streams with a ruler's log are usually called.
+/// Common names of the streams that hold a ruler's own log.
 const OWN_NAMES: [&str; 3] = ["skald", "loki", "ruler"];
 /// Labels that say where a program runs, not which one it is.
 const PLACES: [&str; 9] = ["cluster", "env", "environment", "region", "zone", "host", "hostname", "node", "stream"];
@@ -35,7 +35,7 @@ fn holds(matcher: &Matcher, value: &str) -> bool {
     Selector::compile(std::slice::from_ref(matcher)).is_ok_and(|selector| selector.matcher_matches(0, value))
 }
 
-/// A guess, since the labels of that log are the operator's choice: the selector names it, or does not say which program it wants.
+/// A heuristic, because the operator chooses that log's labels. True if the selector names it, or names no program at all.
 fn may_select_own_log(matchers: &[Matcher]) -> bool {
     let names_it = |matcher: &Matcher| OWN_NAMES.iter().any(|name| matcher.value.contains(name));
     let (positive, negative): (Vec<_>, Vec<_>) = matchers.iter().partition(|matcher| matches!(matcher.op, MatchOp::Equal | MatchOp::Regex));
@@ -43,7 +43,7 @@ fn may_select_own_log(matchers: &[Matcher]) -> bool {
     !negative.into_iter().any(names_it) && (is_broad || positive.into_iter().any(names_it))
 }
 
-/// Whether the stages search for something, and find it in the line that is logged for the rule's query.
+/// Whether the stages have a positive line filter and match the query log line of the rule itself.
 fn passes_own_line(log: &LogExpr, rule: &Rule) -> bool {
     let searches = |stage: &Stage| matches!(stage, Stage::LineFilter(filter) if matches!(filter.op, LineOp::Contains | LineOp::Regex));
     if !log.stages.iter().any(searches) {
@@ -103,7 +103,7 @@ fn binary_values(binary: &BinaryExpr) -> Values {
     Err(format!("its comparison '{}' is never true{advice}", binary.op))
 }
 
-/// Why a log query selects nothing.
+/// Why a log query can never match, if so.
 fn contradiction(log: &LogExpr) -> Option<String> {
     let equal = |name: &str| log.matchers.iter().find(|matcher| matcher.op == MatchOp::Equal && matcher.name == name);
     for matcher in &log.matchers {

@@ -1,4 +1,4 @@
-//! Queries that templates make. Rendering cannot wait, so it stops at the first answer it lacks and is repeated once that was fetched.
+//! Queries made by templates. Rendering is synchronous, so it stops at the first missing result and is retried after fetching it.
 
 use crate::alert::Texts;
 use crate::evaluate::Context;
@@ -10,9 +10,9 @@ use skald_rpc::{Sample, TaggedQuery, Unanswered};
 use std::cell::Cell;
 use std::collections::HashMap;
 
-/// Most queries that the templates of a rule make in one evaluation.
+/// Maximum number of template queries per rule and evaluation.
 const LOOKUPS_MAX: usize = 50;
-/// Most lines that `logLines` gives, and the characters of each.
+/// Maximum number of lines from `logLines`, and of characters per line.
 const LINES_MAX: usize = 10;
 const LINE_CHARS_MAX: usize = 500;
 
@@ -39,7 +39,7 @@ struct Attempt<'a> {
     stop: Cell<Option<Stop>>,
 }
 
-/// What stands in place of a template that failed.
+/// The text that replaces a failed template.
 pub(crate) fn failed(why: impl std::fmt::Display) -> String {
     format!("<error expanding template: {why}>")
 }

@@ -1,4 +1,4 @@
-//! Where rules come from: files of a folder, which the server only reads, and documents in the object store, which the API changes.
+//! Rule storage: read-only files in a folder, and documents in the object store that the API edits.
 
 use crate::{Group, check};
 use parking_lot::Mutex;
@@ -13,30 +13,30 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tracing::warn;
 
-/// Where the documents stand in the store, in a folder for each tenant.
+/// The store prefix for rule documents, with a folder per tenant.
 pub const FOLDER: &str = "~rules/";
-/// How often a change is tried again that others were faster with.
+/// Maximum number of attempts when a change conflicts with other writers.
 const ATTEMPTS_MAX: usize = 10;
 
-/// Names a group: owner, namespace, name.
+/// Identifies a group: tenant, namespace, name.
 pub(crate) type Key = (TenantId, String, String);
 
-/// A group where it stands.
+/// A group and its namespace.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Placed {
     pub(crate) namespace: String,
     pub(crate) group: Group,
 }
 
-/// All groups of a tenant that the API set.
+/// A tenant's groups that were set through the API.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Document {
-    /// Drawn for each put: tells one writer from another.
+    /// A random id per put, to distinguish writers.
     put: String,
     groups: Vec<Placed>,
 }
 
-/// Why rules were not read or not changed.
+/// Why reading or changing rules failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RegistryError {
     #[error("look for rules in the object store")]
@@ -52,7 +52,7 @@ pub(crate) enum RegistryError {
     Refused(String),
     #[error("{0}")]
     NotFound(&'static str),
-    /// Grafana knows by these words that rules cannot be edited.
+    /// Grafana recognises this message as meaning that rules are read-only.
     #[error("{0} unsupported in rule local store")]
     FilesOnly(&'static str),
 }
@@ -77,9 +77,9 @@ pub(crate) struct Registry {
     directory: Option<PathBuf>,
     /// Whether the store is not used, as with Loki's local storage.
     is_files_only: bool,
-    /// Number of the last document of each tenant, and what it says.
+    /// The number and contents of each tenant's latest document.
     known: Mutex<HashMap<TenantId, (u64, Vec<Placed>)>>,
-    /// Owner of each file, and the groups that it had when it could be read.
+    /// Each file's tenant, and its groups as of the last successful read.
     files: Mutex<BTreeMap<PathBuf, (TenantId, Vec<Group>)>>,
 }
 
@@ -90,12 +90,12 @@ impl Registry {
         Registry { store, seams, directory, is_files_only, known: Mutex::default(), files: Mutex::default() }
     }
 
-    /// Refuses an operation of the API that needs the store, if that is not used.
+    /// Rejects an API operation that needs the store if rules come only from files.
     pub(crate) fn supports(&self, operation: &'static str) -> Result<(), RegistryError> {
         if self.is_files_only { Err(RegistryError::FilesOnly(operation)) } else { Ok(()) }
     }
 
-    /// All groups. Of one that a file and the API have, the file's counts.
+    /// All groups. A file's group overrides an API group with the same key.
     pub(crate) async fn load(&self) -> Result<BTreeMap<Key, Group>, RegistryError> {
         self.read_files().await;
         if self.is_files_only {
@@ -116,7 +116,7 @@ impl Registry {
                 Some(groups) => groups,
                 None => match self.read(&tenant).await {
                     Ok((_, document)) => document.groups,
-                    // The rules of others do not depend on it.
+                    // Other tenants' rules must still load.
                     Err(error) if error.kind() == ErrorKind::Corrupt => {
                         warn!(error = chain(&error), "rules that clients set are left out, or stay as they were");
                         self.known.lock().get(&tenant).map(|(_, groups)| groups.clone()).unwrap_or_default()
@@ -151,7 +151,7 @@ impl Registry {
         Ok(self.read(tenant).await?.1.groups)
     }
 
-    /// Changes the groups that the API set for a tenant. `change` is asked again when others were faster.
+    /// Edits a tenant's API groups. `change` is called again after a conflict with another writer.
     pub(crate) async fn change(
         &self,
         tenant: &TenantId,
@@ -171,7 +171,7 @@ impl Registry {
         Err(RegistryError::Busy)
     }
 
-    /// Reads the folder. What cannot be read stays as it was.
+    /// Reloads the folder. Anything unreadable keeps its previous rules.
     async fn read_files(&self) {
         let Some(directory) = self.directory.clone() else { return };
         let disk = self.seams.disk.clone();
@@ -203,7 +203,7 @@ impl Registry {
     }
 }
 
-/// Files of all tenants: `<folder>/<tenant>/<file>`. What begins with a dot is left out, as Kubernetes puts it beside what it mounts.
+/// Reads `<folder>/<tenant>/<file>` for all tenants. Skips names that start with a dot, which Kubernetes adds to mounted volumes.
 fn read_folder(disk: &dyn Disk, directory: &Path) -> std::io::Result<Vec<(TenantId, PathBuf, Result<Vec<Group>, String>)>> {
     let mut found = Vec::new();
     for entry in disk.list(directory)?.into_iter().filter(|entry| !entry.name.starts_with('.')) {

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 use tracing::{info, warn};
 
-/// Decides which groups a ruler evaluates, where there are several.
+/// Assigns groups to rulers in a cluster.
 pub trait Share: Send + Sync + 'static {
-    /// Whether the group with this hash is this ruler's now. The tenant's groups go to at most `shard_size` rulers; 0 is all.
+    /// Whether this ruler currently owns the group with this hash. A tenant's groups use at most `shard_size` rulers; 0 means all.
     fn is_mine(&self, tenant: &TenantId, shard_size: usize, group: u128) -> bool;
 }
 
-/// For the only ruler.
+/// Owns every group, for a single ruler.
 pub struct All;
 
 impl Share for All {
@@ -34,7 +34,7 @@ impl Share for All {
     }
 }
 
-/// What a ruler is made of.
+/// A ruler's dependencies.
 pub struct Parts {
     pub config: RulerConfig,
     pub limits: Arc<dyn TenantLimits>,
@@ -44,7 +44,7 @@ pub struct Parts {
     pub querier: Arc<dyn Querier>,
     pub share: Arc<dyn Share>,
     pub metrics: Metrics,
-    /// Recorded samples wait below it, on a disk of this identity.
+    /// Recorded samples are queued under this directory, on the disk identified by `disk_id`.
     pub data_dir: PathBuf,
     pub disk_id: DiskId,
 }
@@ -67,7 +67,7 @@ pub(crate) struct Shared {
     /// Rules were changed by the API.
     pub(crate) changed: Notify,
     share: Arc<dyn Share>,
-    /// Each group, and where its task gets new versions.
+    /// Each group and the channel that sends its task new versions.
     running: Mutex<BTreeMap<Key, (Arc<Running>, watch::Sender<Arc<Compiled>>)>>,
 }
 
@@ -83,7 +83,7 @@ impl Shared {
 }
 
 impl Ruler {
-    /// Blocks a little on the disk.
+    /// Briefly blocks on disk I/O.
     ///
     /// # Errors
     /// When a URL, certificate or relabeling rule of the configuration is wrong, or the disk fails.

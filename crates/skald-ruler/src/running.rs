@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tracing::warn;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Longest time between two looks at who owns the group, and at the watermark.
+/// Maximum interval between checks of group ownership and the watermark.
 const POLL: Duration = Duration::from_secs(5);
 /// Alertmanager ends an alert after this many resends have failed to arrive.
 const RESENDS_VALID: u32 = 4;
@@ -36,9 +36,9 @@ pub(crate) struct Current {
     schedule: Schedule,
 }
 
-/// How far the ruler that owns the group is.
+/// The owning ruler's progress on a group.
 struct Progress {
-    /// Ticks up to this time are dealt with.
+    /// Ticks up to this time have been handled.
     done: Timestamp,
     /// No evaluation before this time: the querier was unavailable.
     retry_at: Timestamp,
@@ -111,7 +111,7 @@ impl Running {
         *current = Current::new(&self.key, compiled, earlier);
     }
 
-    /// Goes on from the saved state. A group without one starts after `start`.
+    /// Resumes from the saved state. A group without one starts after `start`.
     async fn restore(&self, ruler: &Shared, start: Timestamp) -> Option<Progress> {
         let failed = |error| warn!(error = chain(&error), group = self.key.2, "cannot read the state of a rule group, retrying");
         let earlier = ruler.saved.load(&self.key).await.map_err(failed).ok()?;
@@ -130,7 +130,7 @@ impl Running {
         self.save(ruler, progress).await;
     }
 
-    /// Resends while a query or the store is slow: Alertmanager would resolve alerts that it hears nothing of.
+    /// Keeps resending while a query or the store is slow. Otherwise Alertmanager would resolve the alerts.
     async fn keep_alerts_alive(&self, ruler: &Shared) {
         loop {
             ruler.seams.clock.sleep(self.compiled().interval).await;
@@ -141,7 +141,7 @@ impl Running {
     /// Evaluates the ticks that are due, oldest first.
     async fn catch_up(&self, ruler: &Shared, progress: &mut Progress) {
         let (schedule, now, metrics) = (self.schedule(), ruler.seams.clock.now(), &ruler.metrics);
-        // A clock that was far ahead must not stop the group until then.
+        // If the clock was far ahead and has been set back, do not stall until that time.
         if progress.done.max(progress.retry_at) > schedule.next(now) {
             (progress.done, progress.retry_at) = (now, now);
         }
@@ -159,7 +159,7 @@ impl Running {
                 (progress.done, at) = (at, schedule.next(at));
                 self.send_due(ruler);
             } else if at < overdue {
-                // Old data that cannot be read must not hold up the present.
+                // Unreadable old data must not block current evaluations.
                 at = overdue;
             } else {
                 progress.retry_at = schedule.next(now);
@@ -167,7 +167,7 @@ impl Running {
         }
     }
 
-    /// Whether every stream that the group reads, and that wrote lately, has delivered its entries up to a tick.
+    /// Whether all recently active streams that the group reads have delivered their entries up to `tick`.
     async fn has_arrived(&self, ruler: &Shared, tick: Timestamp) -> bool {
         let compiled = self.compiled();
         let at = tick.minus(compiled.query_offset);
@@ -209,7 +209,7 @@ impl Running {
         !is_unavailable
     }
 
-    /// Sends alerts that have changed or are due again, also those of rules that fail.
+    /// Sends alerts that changed or are due for a resend, including those of failing rules.
     fn send_due(&self, ruler: &Shared) {
         let (now, config) = (ruler.seams.clock.now(), &ruler.config);
         let Current { compiled, states, send_error, schedule } = &mut *self.current.lock();
@@ -222,7 +222,7 @@ impl Running {
         *send_error = ruler.notifier.send(&self.key.0, messages).err();
     }
 
-    /// Saves when alerts changed or samples were recorded. Other evaluations can be repeated without harm, so only every few cost a write.
+    /// Saves if alerts changed or samples were recorded. Other evaluations are safe to repeat, so they are saved only every few ticks.
     async fn save(&self, ruler: &Shared, progress: &mut Progress) {
         let (rules, digest) = {
             let (current, mut hasher) = (self.current.lock(), Xxh3::new());

@@ -1,4 +1,4 @@
-//! The state of groups in the object store, from which a restarted or another ruler goes on. See `docs/formats/rules.md`.
+//! Group state in the object store, used to resume after a restart or on another ruler. See `docs/formats/rules.md`.
 
 use crate::Rule;
 use crate::alert::{Alert, Alerts, Texts};
@@ -40,7 +40,7 @@ impl SavedRule {
     }
 }
 
-/// For each of `rules`, the state of the earlier rule with its name and expression. Labels, then order, decide between several of those.
+/// Gives each rule the state of the earlier rule with the same name and expression. Ties are broken by labels, then by order.
 pub(crate) fn carry_over(rules: &[Rule], mut earlier: Vec<(Rule, RuleState)>) -> Vec<RuleState> {
     let mut take = |rule: &Rule, any_labels: bool| {
         let is_same = |old: &Rule| old.name() == rule.name() && old.expr == rule.expr && (any_labels || old.labels == rule.labels);
@@ -92,7 +92,7 @@ impl SavedStates {
         Ok(Vec::new())
     }
 
-    /// From a listing that began after this call. Groups that start together share one.
+    /// An object's size, from a listing started after this call. Groups that start together share one listing.
     async fn size(&self, name: &str) -> Result<Option<u64>, StoreError> {
         let begun_before = self.listings_begun.load(Ordering::SeqCst);
         let mut listed = self.listed.lock().await;

@@ -12,7 +12,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// Groups are spread over the interval by the selector that they use most, so that those of one selector run together and share their scans.
+    /// Offsets a group within its interval by its most used selector, so that groups with the same selector run together and share scans.
     pub(crate) fn of(tenant: &TenantId, compiled: &Compiled) -> Self {
         let interval = i64::try_from(compiled.interval.as_nanos()).unwrap_or(i64::MAX).max(1);
         let (selector, _) = compiled.selectors().into_iter().max_by_key(|(_, uses)| *uses).unwrap_or_default();
@@ -29,7 +29,7 @@ impl Schedule {
         Timestamp(self.latest(time).0.saturating_add(self.interval))
     }
 
-    /// The tick `count` before the latest at `time`.
+    /// The tick `count` intervals before the last one at or before `time`.
     pub(crate) fn back(self, time: Timestamp, count: usize) -> Timestamp {
         Timestamp(self.latest(time).0.saturating_sub(self.interval.saturating_mul(i64::try_from(count).unwrap_or(i64::MAX))))
     }

@@ -17,11 +17,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Bounds of one test.
+/// Limits per test.
 const LINES_MAX: u128 = 1_000_000;
 const BYTES_MAX: u128 = 256 << 20;
 const EVALUATIONS_MAX: u128 = 100_000;
-/// Values may differ by this part of the expected one.
+/// Relative tolerance for expected values.
 const TOLERANCE: f64 = 1e-6;
 /// Times count from here.
 const START: Timestamp = Timestamp(0);
@@ -210,7 +210,7 @@ impl Line {
     }
 }
 
-/// Evaluates a group in its interval, and notes its rules as they are at the times that are asked for.
+/// Evaluates a group at its interval and records its rules' states at the requested times.
 fn observe(compiled: &Compiled, context: Context<'_>, seen: &mut Seen<'_>) -> Result<(), String> {
     let rules = &compiled.group.rules;
     let (mut states, mut next) = (vec![(RuleState::default(), Vec::new()); rules.len()], Duration::ZERO);

@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) type Servers = BTreeSet<(String, u16)>;
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// The servers behind a name: at least one.
+/// Resolves an SRV name to at least one server.
 pub(super) async fn srv(name: &str, seams: &Seams) -> Result<Servers, Error> {
     let disk = seams.disk.clone();
     let conf = run_blocking(seams.spawner.as_ref(), move || disk.read(Path::new(RESOLV_CONF))).await?;

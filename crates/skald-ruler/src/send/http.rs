@@ -15,9 +15,9 @@ use skald_runtime::chain;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Most bytes that are read of why a server refuses something.
+/// Maximum bytes read from an error response.
 const REASON_MAX: usize = 1024;
-/// Most clients whose connections are kept.
+/// Maximum number of cached clients with their connections.
 const CLIENTS_MAX: usize = 256;
 
 #[derive(Clone)]

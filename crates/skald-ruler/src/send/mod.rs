@@ -1,4 +1,4 @@
-//! Delivery: alerts to Alertmanager (`notify`), recorded samples to receivers of remote write (`record`).
+//! Delivers alerts to Alertmanager (`notify`) and recorded samples to remote-write receivers (`record`).
 
 mod dns;
 mod http;
@@ -26,11 +26,11 @@ use skald_model::seam::Seams;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The pause between attempts doubles from the first of these to the second.
+/// Bounds of the retry backoff, which doubles after each attempt.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// What both kinds of delivery need.
+/// Dependencies shared by both kinds of delivery.
 #[derive(Clone)]
 pub(crate) struct Sending {
     pub(crate) config: Arc<RulerConfig>,
@@ -50,11 +50,11 @@ pub(crate) trait Transport: Send + Sync + 'static {
     async fn post(&self, target: &Target, tenant: Option<&TenantId>, body: Bytes) -> Result<(), Failure>;
 }
 
-/// Why a server did not take something.
+/// A failed delivery.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) why: String,
-    /// Whether a retry is of no use.
+    /// Whether the failure is permanent.
     pub(crate) is_final: bool,
 }
 

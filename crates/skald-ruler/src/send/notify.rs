@@ -1,6 +1,7 @@
-//! Alerts on their way to Alertmanager.
+//! Sends alerts to Alertmanager.
 //!
-//! Each URL is a group of Alertmanagers: one, or all that DNS names. Each tenant has a queue for each group, so one that is down holds up no other.
+//! Each URL is a group of Alertmanagers: a single one, or all found through DNS. Each tenant has a queue per group, so a group that is down
+//! does not block the others.
 
 use super::relabel::Outgoing;
 use super::{Failure, Message, PAUSE_MAX, PAUSE_MIN, Sending, Target, dns};
@@ -14,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Most alerts of one request.
+/// Maximum number of alerts per request.
 const BATCH_MAX: usize = 256;
 
 pub(crate) struct Notifier {
@@ -30,7 +31,7 @@ struct Settings {
 }
 
 struct Tenant {
-    /// What `settings` were made of.
+    /// The overrides that `settings` was built from.
     overrides: Option<AlertmanagerConfig>,
     settings: Result<Arc<Settings>, String>,
     /// By group.
@@ -41,7 +42,7 @@ struct Alertmanagers {
     target: Target,
     /// Set if the host is an SRV name.
     refresh_interval: Option<Duration>,
-    /// What DNS said, and until when that holds.
+    /// The last DNS result and its expiry time.
     discovered: Mutex<(dns::Servers, Duration)>,
 }
 
@@ -65,7 +66,7 @@ impl Notifier {
         Ok(Notifier { sending, default, tenants: Mutex::default() })
     }
 
-    /// Whether no alert of the tenant waits.
+    /// Whether the tenant has valid settings and no queued alerts.
     pub(crate) fn is_idle(&self, tenant: &TenantId) -> bool {
         let is_idle = |known: &Tenant| known.settings.is_ok() && known.queues.iter().all(|queue| queue.lock().alerts.is_empty());
         self.tenants.lock().get(tenant).is_none_or(is_idle)
@@ -95,7 +96,7 @@ impl Notifier {
         Ok(())
     }
 
-    /// When the tenant's settings change, what waits goes to the URL that takes the place of the old one.
+    /// If the tenant's settings change, queued alerts go to the URL that replaces the old one.
     fn queues_of(&self, tenant: &TenantId) -> Result<(Arc<Settings>, Vec<Arc<Mutex<Queue>>>), String> {
         let (limits, mut tenants) = (self.sending.limits.limits(tenant), self.tenants.lock());
         let new = || Tenant { overrides: None, settings: Ok(self.default.clone()), queues: Vec::new() };
@@ -140,7 +141,7 @@ impl Queue {
         Queue { group, alerts: BTreeMap::new(), numbers: HashMap::new(), next_number: 0, has_task: false }
     }
 
-    /// Replaces what waits of the same alert. After an outage that would have an end in the past, and resolve an alert that still fires.
+    /// Replaces any queued message for the same alert. After an outage its end time would be in the past and resolve a firing alert.
     fn push(&mut self, message: Arc<Message>) {
         if let Some(older) = self.numbers.insert(message.id(), self.next_number) {
             self.alerts.remove(&older);
@@ -149,7 +150,7 @@ impl Queue {
         self.next_number += 1;
     }
 
-    /// Removes the oldest alert, unless its number is higher.
+    /// Removes the oldest alert if its number is at most `number`.
     fn pop_up_to(&mut self, number: u64) -> bool {
         let oldest = self.alerts.first_entry().filter(|oldest| *oldest.key() <= number);
         oldest.map(|oldest| self.numbers.remove(&oldest.remove().id())).is_some()
@@ -174,7 +175,7 @@ async fn drain(queue: Arc<Mutex<Queue>>, tenant: TenantId, sending: Sending) {
                 }
                 sending.metrics.alerts_sent.inc_by(batch.len() as u64);
             }
-            // It keeps the valid ones of a batch. Those behind it must not wait.
+            // Alertmanager keeps a batch's valid alerts. Move on so that later ones are not blocked.
             Err(Failure { why, is_final: true }) => warn!(%tenant, error = why, "alerts are refused"),
             Err(Failure { why, .. }) => {
                 if pause == PAUSE_MIN {
@@ -203,7 +204,7 @@ impl Alertmanagers {
         Ok(Arc::new(Alertmanagers { target, refresh_interval, discovered: Mutex::default() }))
     }
 
-    /// Sends to all. One that takes the alerts is enough.
+    /// Sends to every Alertmanager in the group. Succeeds if any accepts the alerts.
     async fn post(&self, tenant: &TenantId, body: Bytes, sending: &Sending) -> Result<(), Failure> {
         let targets = self.targets(sending).await.map_err(Failure::transient)?;
         let results = join_all(targets.iter().map(|target| sending.transport.post(target, Some(tenant), body.clone()))).await;
@@ -219,7 +220,7 @@ impl Alertmanagers {
         Ok(())
     }
 
-    /// While DNS fails, its last answer holds.
+    /// Keeps using the last DNS result while lookups fail.
     async fn targets(&self, Sending { seams, metrics, .. }: &Sending) -> Result<Vec<Target>, String> {
         let Some(refresh_interval) = self.refresh_interval else { return Ok(vec![self.target.clone()]) };
         let (name, now) = (self.target.url.host_str().unwrap_or_default(), seams.clock.monotonic());

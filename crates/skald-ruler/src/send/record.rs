@@ -1,4 +1,5 @@
-//! Recorded samples on their way to the receivers of remote write. Each client of each tenant has a log of its own, so one that is down holds up no other.
+//! Sends recorded samples to remote-write receivers. Each tenant and client has its own log, so a receiver that is down does not block the
+//! others.
 
 use super::relabel::Outgoing;
 use super::sample_log::SampleLog;
@@ -16,10 +17,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tracing::{info, warn};
 
-/// In the data directory: the log of `remote_write_url`, for all tenants; and those of named clients, by tenant and name.
+/// Folders in the data directory: the log for `remote_write_url`, shared by all tenants, and the logs of named clients, by tenant and name.
 const OF_URL: &str = "ruler";
 const OF_CLIENTS: &str = "remote-write";
-/// Most series of one request.
+/// Maximum number of series per request.
 const REQUEST_SERIES_MAX: usize = 2000;
 
 type Overrides = BTreeMap<String, Written>;
@@ -28,7 +29,7 @@ pub(crate) struct Recorder {
     sending: Sending,
     data_dir: PathBuf,
     disk: DiskId,
-    /// The clients of each tenant, and the overrides that they were made of.
+    /// Each tenant's clients and the overrides they were built from.
     clients: Mutex<HashMap<TenantId, (Overrides, Arc<[Client]>)>>,
     /// By folder.
     logs: Mutex<HashMap<PathBuf, Arc<SampleLog>>>,
@@ -42,7 +43,7 @@ struct Client {
 }
 
 impl Recorder {
-    /// Checks the configured clients, and starts to send what an earlier process left. Blocks on the disk.
+    /// Validates the configured clients and resumes sending samples left by an earlier process. Blocks on the disk.
     pub(crate) fn open(sending: Sending, data_dir: PathBuf, disk: DiskId) -> Result<Arc<Self>, String> {
         for client in Client::all(&sending, &Overrides::new())?.iter() {
             sending.transport.check(&client.target).map_err(|why| format!("{}: {why}", key(client.name.as_deref())))?;
@@ -60,7 +61,7 @@ impl Recorder {
         Ok(recorder)
     }
 
-    /// Keeps samples of one time on disk until they are sent.
+    /// Queues one evaluation's samples on disk for sending.
     pub(crate) async fn record(self: &Arc<Self>, tenant: &TenantId, samples: Vec<Sample>, at: Timestamp) -> Result<(), String> {
         if self.sending.limits.limits(tenant).ruler_remote_write_disabled {
             return Ok(());
@@ -122,7 +123,7 @@ impl Recorder {
         Ok(log)
     }
 
-    /// Retries until the request is taken or refused, or the log is full.
+    /// Retries until the request is accepted or rejected, or the log is full.
     async fn send(&self, log: &SampleLog, dir: &Path, tenant: TenantId, request: Bytes) {
         let Sending { metrics, seams, .. } = &self.sending;
         let mut pause = PAUSE_MIN;
@@ -143,7 +144,7 @@ impl Recorder {
         metrics.recorded_writes.inc();
     }
 
-    /// One attempt, with the settings that are in force now.
+    /// One attempt, with the current settings.
     async fn post(&self, dir: &Path, tenant: &TenantId, request: Bytes) -> Result<(), Failure> {
         let clients = self.clients_of(tenant).map_err(Failure::transient)?;
         let removed = || Failure { why: format!("the client of {} is no longer configured", dir.display()), is_final: true };
@@ -166,7 +167,7 @@ impl Client {
     }
 }
 
-/// What the configuration calls a client.
+/// A client's configuration key.
 fn key(name: Option<&str>) -> String {
     name.map_or_else(|| "ruler.remote_write_url".to_owned(), |name| format!("ruler.remote_write.clients.{name}"))
 }

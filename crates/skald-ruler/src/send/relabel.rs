@@ -4,7 +4,7 @@ use skald_config::Written;
 use skald_pipeline::{LabelSet, Relabel, RelabelConfig};
 use skald_runtime::chain;
 
-/// What happens to labels on their way out: external labels are added, then relabeling rules run.
+/// Processes outgoing labels: adds external labels, then applies relabeling rules.
 pub(super) struct Outgoing {
     external: Texts,
     relabel: Relabel,
@@ -26,7 +26,7 @@ impl Outgoing {
 }
 
 fn read(mut rule: Written) -> Result<RelabelConfig, serde_json::Error> {
-    // `regex: true` and `replacement: 1` are texts.
+    // Treat `regex: true` and `replacement: 1` as strings.
     for (_, value) in rule.iter_mut().filter(|(key, value)| *key != "modulus" && (value.is_boolean() || value.is_number())) {
         *value = value.to_string().into();
     }

@@ -1,4 +1,4 @@
-//! Requests of remote write that wait on disk, so that each arrives at least once and in order.
+//! An on-disk queue of remote-write requests, for in-order, at-least-once delivery.
 
 use super::PAUSE_MAX;
 use bytes::Bytes;
@@ -14,15 +14,16 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::warn;
 
-/// A generation is removed when all of it was sent; a restart sends the rest again. So it ends at this size, or this long after sending began.
+/// A generation is deleted only once fully sent, and is otherwise resent after a restart. To limit that, it ends at this size, or this long
+/// after sending began.
 const GENERATION_BYTES: u64 = 1 << 20;
 const GENERATION_AGE: Duration = Duration::from_secs(2);
-/// Most bytes that wait; beyond it the oldest are dropped.
+/// Maximum size of the queue. Beyond it, the oldest requests are dropped.
 const LOG_BYTES_MAX: u64 = 1 << 30;
 
 pub(super) struct SampleLog {
     wal: Wal,
-    /// Of the last generation, unless that has ended.
+    /// The writer of the last generation, unless it has ended.
     writer: Mutex<Option<GenerationWriter>>,
     generations: Mutex<VecDeque<Generation>>,
     came: Notify,
@@ -87,7 +88,7 @@ impl SampleLog {
                     None => warn!("skipping recorded samples that name no tenant"),
                 },
                 Ok(None) if is_ended => return Ok(()),
-                // Once it has ended it is read one more time, for what came in between.
+                // After the generation ends, read it once more for records appended in between.
                 Ok(None) if !self.generations.lock().is_empty() => is_ended = true,
                 Ok(None) => tokio::select! {
                     biased;

@@ -103,7 +103,7 @@ pub(super) fn text_or_file(text: &str, file: &str, disk: &dyn Disk) -> Result<St
     Ok(decode_text(&bytes).map_err(|error| format!("read {file}: {error}"))?.trim().to_owned())
 }
 
-/// A URL, and the user that was in it.
+/// Parses a URL and splits off its credentials.
 fn parse(text: &str) -> Result<(Url, Option<BasicAuth>), String> {
     let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
     let shown = text.rsplit_once('@').map_or_else(|| text.to_owned(), |(_, host)| format!("…@{host}"));

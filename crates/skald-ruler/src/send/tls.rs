@@ -20,7 +20,7 @@ pub(super) fn read(tls: &ClientTls, disk: &dyn Disk) -> Result<ClientTls, String
     })
 }
 
-/// Of settings that were [`read`].
+/// `tls` must come from [`read`].
 pub(super) fn client_config(tls: &ClientTls) -> Result<ClientConfig, Box<dyn std::error::Error>> {
     let provider = Arc::new(ring::default_provider());
     let mut roots = RootCertStore::empty();

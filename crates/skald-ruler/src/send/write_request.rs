@@ -1,4 +1,4 @@
-//! The body of a request of remote write 1.0.
+//! The body of a remote-write 1.0 request.
 
 use prost::Message;
 use skald_model::Timestamp;

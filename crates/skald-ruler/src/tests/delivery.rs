@@ -1,4 +1,4 @@
-//! From the configuration to what Alertmanagers and receivers of remote write get.
+//! End-to-end tests from configuration to delivered alerts and samples.
 
 use super::*;
 use serde_json::json;

@@ -1,10 +1,10 @@
-//! Whatever fails and restarts, Alertmanager and Prometheus get what an undisturbed ruler would have sent.
+//! Despite failures and restarts, Alertmanager and Prometheus receive what an undisturbed ruler would have sent.
 
 use super::*;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-/// The model: the ticks at which each firing of an alert starts and is resolved, given at which its expression holds.
+/// Reference model: the ticks at which an alert fires and resolves, given those at which its expression is true.
 fn firings(holds: impl Fn(u32) -> bool, last: u32, lasts: u32, keeps: u32) -> Vec<(u32, u32)> {
     let (mut all, mut from) = (Vec::new(), 0);
     while let Some(start) = (from..=last).find(|start| (*start..=start + lasts).all(&holds)) {
@@ -17,7 +17,7 @@ fn firings(holds: impl Fn(u32) -> bool, last: u32, lasts: u32, keeps: u32) -> Ve
 /// Whether ruler, querier and receivers are down, and for how many seconds.
 type Outage = ([bool; 3], u32);
 
-/// Returns when the ruler was killed.
+/// Returns the times at which the ruler was killed.
 fn suffer(world: &World, ruler: &mut Option<Ruler>, outages: impl Iterator<Item = Outage>) -> Vec<Timestamp> {
     let mut kills = Vec::new();
     for ([no_ruler, no_querier, no_receivers], seconds) in outages {
@@ -42,7 +42,7 @@ proptest! {
         holds in vec(prop::bool::weighted(0.65), 24),
         (lasts, keeps, resend) in (0..3u32, 0..3u32, 1..4u32),
         records: bool,
-        // Together shorter than the four resends after which Alertmanager gives an alert up.
+        // In total shorter than the four missed resends after which Alertmanager expires an alert.
         troubles in vec((vec((any::<[bool; 3]>(), 1..45u32), 3), 70..130u32), 8),
     ) {
         let world = World::new(&format!("ruler: {{alertmanager_url: 'http://am', remote_write_url: 'http://prom', resend_delay: {resend}m}}"));

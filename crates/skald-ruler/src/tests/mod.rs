@@ -109,7 +109,7 @@ impl Transport for Others {
     }
 }
 
-/// What outlives a ruler. It begins a second after tick 0 of groups that query [`LINES`] for the tenant `t`.
+/// The environment that survives ruler restarts. Time starts a second after tick 0 of tenant `t`'s groups that query [`LINES`].
 struct World {
     sim: SimWorld,
     store: Arc<dyn ObjectStore>,
