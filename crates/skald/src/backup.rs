@@ -1,8 +1,9 @@
-//! `skald backup`: copies a data directory, also while a server writes to it.
+//! `skald backup`: copies a data directory, even while a server writes to it.
 //!
-//! The order makes the copy whole. The log comes first: a generation whose log is gone stands in objects, and these come later. What is in both counts
-//! once. Objects are copied table by table, each by its newest manifest; when some were merged and removed meanwhile, that table is copied again. The file
-//! that makes a folder a data directory comes last, and only then does the copy get its name.
+//! The order keeps the copy consistent. The WAL is copied first: if a generation's WAL is already deleted, its entries are in objects,
+//! which are copied later. Entries that are in both count once. Objects are copied table by table, following the newest manifest; if
+//! compaction removes some meanwhile, that table is copied again. The file that marks a data directory is written last, and only then is
+//! the copy renamed into place.
 
 use crate::cli::args::BackupArgs;
 use skald_deletes::FOLDER as DELETES;
@@ -18,16 +19,16 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// How often a table is copied again that changes meanwhile.
+/// Maximum retries for a table that changes while it is copied.
 const ATTEMPTS_MAX: u32 = 10;
 /// Bytes that are copied at a time.
 const PIECE: u64 = 4 << 20;
 
-/// Copies what `args` name. Exits with 0 when the copy is whole; otherwise there is none.
+/// Runs the backup. Exits with 0 if the copy is complete; a failure leaves no copy.
 pub fn run(args: &BackupArgs) -> ExitCode {
     match back_up(args) {
         Ok(copied) => {
-            // A report that cannot be written has no reader; the exit code still tells.
+            // A write error is ignored: the exit code still reports success.
             let Copied { files, bytes } = copied;
             let _ = writeln!(io::stdout(), "copied {files} files ({bytes} bytes) to '{}'", args.to.display());
             ExitCode::SUCCESS
@@ -50,29 +51,27 @@ fn back_up(args: &BackupArgs) -> Result<Copied, Box<dyn Error + Send + Sync>> {
     Ok(copy(&StdDisk, &from, &args.to)?)
 }
 
-/// The folder of the table that a file belongs to, with a slash behind it.
+/// The directory of the file's table, with a trailing slash.
 fn table_of(name: &str) -> Option<String> {
     let mut segments = name.split('/');
     Some(format!("{}/{}/", segments.next()?, segments.next()?))
 }
 
-/// Where the parts of a data directory lie.
+/// Paths of the parts of a data directory.
 struct Source {
     data_dir: PathBuf,
     wal: PathBuf,
     objects: PathBuf,
-    /// Whether objects leave the folder for a bucket.
+    /// Whether the objects directory is an upload queue for a bucket.
     is_queue: bool,
 }
 
-/// What was copied.
 #[derive(Debug, Default)]
 struct Copied {
     files: usize,
     bytes: u64,
 }
 
-/// Why there is no copy.
 #[derive(Debug, thiserror::Error)]
 enum BackupError {
     #[error("'{0}' is there already: name a new directory")]
@@ -106,7 +105,7 @@ fn copy(disk: &dyn Disk, from: &Source, to: &Path) -> Result<Copied, BackupError
     let mut name = to.file_name().ok_or_else(|| BackupError::Exists(to.to_owned()))?.to_owned();
     name.push(".incomplete");
     let draft = to.with_file_name(name);
-    // What an earlier backup left that was killed.
+    // Remove the leftovers of a backup that was killed.
     remove(disk, &draft)?;
     disk.create_dir_all(&draft).map_err(io_at("make directory", &draft))?;
     let mut copying = Copying { disk, copied: Copied::default(), folders: BTreeSet::new() };
@@ -116,7 +115,7 @@ fn copy(disk: &dyn Disk, from: &Source, to: &Path) -> Result<Copied, BackupError
         disk.sync_dir(parent).map_err(io_at("sync", parent))
     });
     if let Err(error) = whole {
-        // The error that matters is the first one; the name tells what is left.
+        // Report the original error. If the cleanup fails, the name still marks the directory as incomplete.
         let _ = remove(disk, &draft);
         return Err(error);
     }
@@ -133,7 +132,7 @@ fn remove(disk: &dyn Disk, folder: &Path) -> Result<(), BackupError> {
 struct Copying<'a> {
     disk: &'a dyn Disk,
     copied: Copied,
-    /// Made, and to be synced.
+    /// Created directories that still need a sync.
     folders: BTreeSet<PathBuf>,
 }
 
@@ -151,7 +150,7 @@ impl Copying<'_> {
         self.disk.sync_dir(to).map_err(io_at("sync", to))
     }
 
-    /// Copies the generations of the log, and then the number of the next one, which is above theirs.
+    /// Copies the WAL generations, then the next generation number, so that it is higher than all of them.
     fn log(&mut self, from: &Path, to: &Path) -> Result<(), BackupError> {
         self.make_folder(to)?;
         for entry in self.list(from)?.iter().filter(|entry| entry.is_dir && !entry.name.ends_with(".removed")) {
@@ -185,15 +184,15 @@ impl Copying<'_> {
     fn objects(&mut self, from: &Source, to: &Path) -> Result<(), BackupError> {
         self.make_folder(to)?;
         let mut tables: BTreeSet<String> = self.names(&from.objects, "")?.iter().filter_map(|name| table_of(name)).collect();
-        // A day that retention removed still has its chain.
+        // A day removed by retention still has its hash chain.
         for tenant in self.names_in(&from.objects.join(CHAINS))? {
             tables.extend(self.chained(from, &tenant)?);
         }
-        // Newest first: a chain names a link of an earlier day, which is in the copy then.
+        // Newest first: a chain refers to a link of an earlier day, and this order ensures that the copy has that link.
         while let Some(table) = &tables.pop_last() {
             let mut attempts = 1..=ATTEMPTS_MAX;
             while let Err(error) = self.table(from, table, to) {
-                // Its objects were merged meanwhile, and the newest manifest names what they became.
+                // Retry if the objects were merged meanwhile: the newest manifest lists their replacements.
                 if !matches!(error, BackupError::Removed(_)) || attempts.next().is_none() {
                     return Err(error);
                 }
@@ -206,7 +205,7 @@ impl Copying<'_> {
             let tenant = table.split('/').next().unwrap_or_default();
             tables.extend(self.chained(from, tenant)?.into_iter().filter(|earlier| earlier < table));
         }
-        // What was deleted stays so in the copy.
+        // Copy the delete requests, so that deleted entries stay deleted.
         self.newest(&from.objects.join(DELETES), &to.join(DELETES))?;
         for tenant in self.names_in(&from.objects.join(RULES))? {
             self.newest(&from.objects.join(RULES).join(&tenant), &to.join(RULES).join(&tenant))?;
@@ -225,7 +224,7 @@ impl Copying<'_> {
         Ok(self.names_in(&from.objects.join(CHAINS).join(tenant))?.iter().map(|day| format!("{tenant}/{day}/")).collect())
     }
 
-    /// What lies in a folder that may not be there.
+    /// Lists a directory. A missing directory counts as empty.
     fn names_in(&self, folder: &Path) -> Result<Vec<String>, BackupError> {
         match self.disk.list(folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -237,7 +236,7 @@ impl Copying<'_> {
     fn newest(&mut self, from: &Path, to: &Path) -> Result<(), BackupError> {
         for _ in 0..ATTEMPTS_MAX {
             let Some(newest) = self.names_in(from)?.into_iter().max() else { return Ok(()) };
-            // Old ones go while new ones come.
+            // A newer version may have replaced this one since the listing.
             if self.file(&from.join(&newest), &to.join(&newest))? {
                 return Ok(());
             }
@@ -245,9 +244,9 @@ impl Copying<'_> {
         Err(BackupError::Removed(from.to_owned()))
     }
 
-    /// Copies the hash chain and the newest manifest of a table, and all that is live by it.
+    /// Copies a table's hash chain, newest manifest and live files.
     ///
-    /// Objects are listed before the manifest is read: one that was merged and removed in between is made up for by the manifest.
+    /// Objects are listed before the manifest is read, so if one is merged and removed in between, the manifest lists its replacement.
     fn table(&mut self, from: &Source, table: &str, to: &Path) -> Result<(), BackupError> {
         let (chain, copy) = (from.objects.join(CHAINS).join(table), to.join(CHAINS).join(table));
         self.newest(&chain, &copy)?;
@@ -258,7 +257,7 @@ impl Copying<'_> {
             if !self.file(&from.objects.join(&name), &to.join(&name))? {
                 return Err(BackupError::Removed(from.objects.join(name)));
             }
-            // One that is damaged is copied as it is and says nothing: `skald fsck` tells.
+            // A damaged manifest is copied as is and otherwise ignored; `skald fsck` reports it.
             if let Some(content) = self.content(&name, &to.join(&name))? {
                 let absorbed: HashSet<&String> = content.absorbed.iter().collect();
                 names.retain(|name| {
@@ -267,13 +266,13 @@ impl Copying<'_> {
                 names.extend(content.objects.into_iter().chain(content.index).map(|file| file.name));
             }
         }
-        // Chain and manifest have to be of the same moment.
+        // The chain and the manifest must be from the same point in time.
         if self.names_in(&chain)?.iter().max() != self.names_in(&copy)?.iter().max() {
             return Err(BackupError::Removed(chain));
         }
         for name in &names {
             let is_object = matches!(name.parse(), Ok(TableFile::Object(_)));
-            // An index can be built again, and what was queued is in the bucket then.
+            // A missing index file can be rebuilt, and an object missing from the upload queue is in the bucket.
             if !self.file(&from.objects.join(name), &to.join(name))? && is_object && !from.is_queue {
                 return Err(BackupError::Removed(from.objects.join(name)));
             }
@@ -281,7 +280,7 @@ impl Copying<'_> {
         Ok(())
     }
 
-    /// What the manifest `name` says; nothing when it is damaged.
+    /// The content of the manifest `name`, or `None` if it is damaged.
     fn content(&self, name: &str, copy: &Path) -> Result<Option<Content>, BackupError> {
         let bytes = self.disk.read(copy).map_err(io_at("read", copy))?;
         let Ok(TableFile::Manifest(manifest)) = name.parse() else { return Ok(None) };
@@ -325,7 +324,7 @@ impl Copying<'_> {
         Ok(())
     }
 
-    /// Copies what a file holds at this moment. `false` when it is gone.
+    /// Copies a file's current content. Returns `false` if it no longer exists.
     fn file(&mut self, from: &Path, to: &Path) -> Result<bool, BackupError> {
         let source = match self.disk.open(from) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),

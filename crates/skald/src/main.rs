@@ -1,4 +1,4 @@
-//! `skald`: the server in one process, and the command line. Installed under the name `logcli` it is the same program.
+//! `skald`: the single-process server and the command-line client. It behaves the same when installed as `logcli`.
 
 mod backup;
 mod cli;
@@ -35,14 +35,14 @@ async fn serve_here(runtime: Runtime) -> Result<(), skald_node::Failure> {
     Ok(())
 }
 
-/// Tells a person at a terminal what to try first.
+/// Prints first steps if standard error is a terminal.
 fn greet(serving: &Serving) {
     let mut stderr = std::io::stderr();
     if !stderr.is_terminal() {
         return;
     }
     let base = format!("http://{}", serving.http);
-    // Nobody misses a greeting that cannot be written.
+    // The greeting is optional, so write errors are ignored.
     let _ = writeln!(
         stderr,
         "\nSkald listens on {base} (gRPC on {}).\n  push:  skald push --addr {base} --label job=demo FILE\n  ask:   skald query --addr {base} \
@@ -51,7 +51,7 @@ fn greet(serving: &Serving) {
     );
 }
 
-/// The configuration of a server whose files another command looks at.
+/// The configuration source for commands that read a server's files.
 fn source_of(args: &PlaceArgs) -> Source {
     let mut source = Source::new(Mode::SingleProcess);
     if let Some(file) = &args.config {
@@ -77,7 +77,7 @@ fn print_config(args: &ConfigArgs) -> ExitCode {
     match skald_config::load(&source, &StdDisk) {
         Ok(loaded) => print(skald_config::render(&loaded.config).as_bytes()),
         Err(error) => {
-            // When even that fails there is nobody to tell.
+            // A failed write to standard error cannot be reported.
             let _ = writeln!(std::io::stderr(), "{}", skald_runtime::chain(&error));
             ExitCode::from(2)
         }

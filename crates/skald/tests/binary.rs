@@ -154,7 +154,7 @@ fn a_store_that_a_process_uses_is_not_used_by_another() {
         command.stderr(Stdio::piped());
         command
     };
-    // The first line by which a process says that it runs, or that it does not.
+    // The first log line that reports success or failure at startup.
     let outcome = |command: &mut Command| {
         let mut process = command.spawn().unwrap();
         let log = BufReader::new(process.stderr.take().unwrap());

@@ -1,4 +1,4 @@
-//! What the server takes from its environment to reach a bucket. Machine, proxy and bucket are listeners of the test.
+//! Tests the environment settings for reaching a bucket. The metadata service, proxy and bucket are local fakes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![allow(clippy::disallowed_methods, reason = "these are real processes and sockets")]
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Only a server that hangs takes that long.
 const HANGS: Duration = Duration::from_secs(100);
 
-/// A server that answers by what it is told, given a request's first line and headers.
+/// A server that responds with the result of `answer`, which gets the request line and headers.
 fn serve(mut answer: impl FnMut(&str) -> (&'static str, String) + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -22,7 +22,7 @@ fn serve(mut answer: impl FnMut(&str) -> (&'static str, String) + Send + 'static
             let lines = BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
             lines.take_while(|line| !line.is_empty()).for_each(|line| head += &(line + "\n"));
             let (status, body) = answer(&head);
-            // Only the machine's metadata service is asked for this header.
+            // Only the metadata service's client reads this header.
             let lifetime = "x-aws-ec2-metadata-token-ttl-seconds: 600";
             let _ = write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n{lifetime}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         }
@@ -69,7 +69,7 @@ fn a_metadata_service_that_gives_credentials_late_is_waited_for() {
     let mut is_up = false;
     let machine = serve(move |head| match head {
         _ if head.contains("/latest/api/token") => ("200 OK", "token".to_owned()),
-        // The machine has no role yet when it is first asked.
+        // The instance has no role yet at the first request.
         _ if !std::mem::replace(&mut is_up, true) => ("404 Not Found", String::new()),
         _ if head.contains("/role ") => {
             let keys = r#""AccessKeyId":"LATEKEY","SecretAccessKey":"secret","Token":"token""#;

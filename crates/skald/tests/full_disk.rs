@@ -1,4 +1,4 @@
-//! What a server says of a disk that is too full to write to.
+//! Tests how a server reports a full disk.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![allow(clippy::disallowed_methods, reason = "this is a real process")]
@@ -30,7 +30,7 @@ fn below_the_floor_the_server_is_not_ready_and_says_why_and_answers_queries() {
     let listening = log.find(|line| line.contains("msg=listening")).unwrap();
     let address = listening.split(' ').find_map(|field| field.strip_prefix("http=")).unwrap();
     assert!(log.any(|line| line.contains("level=warn") && line.contains("below storage.free_space_floor")));
-    // Nobody reads the log from here on, and it must not fill the pipe.
+    // Drain the rest of the log, so that it does not fill the pipe.
     std::thread::spawn(move || log.for_each(drop));
 
     let agent: ureq::Agent = ureq::Agent::config_builder().http_status_as_error(false).build().into();
@@ -38,7 +38,7 @@ fn below_the_floor_the_server_is_not_ready_and_says_why_and_answers_queries() {
         let mut answer = agent.get(format!("http://{address}{path}")).call().unwrap();
         (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap())
     };
-    // It may still be starting; a minute is only over when it never says so.
+    // The server may still be starting, so poll for up to a minute.
     let is_told = (0..6000).any(|_| {
         std::thread::sleep(Duration::from_millis(10));
         let (status, text) = get("/ready");

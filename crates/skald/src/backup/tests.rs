@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const IDENTITY: &[u8] = b"format 1\ndisk 00000000000000000000000000000001\n";
 const DAY: &str = "/data/objects/t/2026-01-15";
 
-/// A disk on which a server does something when a file is opened for the nth time.
+/// A disk that simulates server activity at the nth file open.
 struct Busy {
     disk: Arc<SimDisk>,
     opens: AtomicU64,
@@ -161,7 +161,7 @@ fn objects_that_are_merged_while_they_are_copied_are_in_the_copy() {
 
 #[test]
 fn deletes_rules_and_alerts_are_in_the_copy() {
-    // While the requests are copied, others come.
+    // New delete requests arrive during the copy.
     for add_at in 0..12 {
         let busy = Busy::new(add_at, |disk| {
             disk.remove_file(Path::new("/data/objects/~deletes/2")).expect("it is there");

@@ -1,4 +1,4 @@
-//! Answers of the query API.
+//! Responses of the query API.
 
 use super::client::ClientError;
 use serde::Deserialize;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use skald_model::{Labels, Timestamp};
 use std::collections::BTreeMap;
 
-/// Answer to a query.
+/// A query response as it is on the wire.
 #[derive(Debug, Deserialize)]
 struct Answer {
     #[serde(default)]
@@ -29,18 +29,14 @@ struct Stream {
     values: Vec<Vec<Value>>,
 }
 
-/// Answer to a query.
 #[derive(Debug)]
 pub struct QueryAnswer {
-    /// What the server wants to be known about the answer.
     pub warnings: Vec<String>,
-    /// The answer itself.
     pub result: QueryResult,
-    /// What it cost.
+    /// Query statistics.
     pub stats: Value,
 }
 
-/// The result of a query.
 #[derive(Debug)]
 pub enum QueryResult {
     /// Entries in the server's order, stream by stream.
@@ -49,17 +45,16 @@ pub enum QueryResult {
     Samples(Value),
 }
 
-/// An entry of an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// All labels that the answer gives it.
+    /// All labels of the entry in the response.
     pub labels: Labels,
     pub at: Timestamp,
     pub line: String,
 }
 
 impl QueryAnswer {
-    /// Reads an answer.
+    /// Parses a query response.
     ///
     /// # Errors
     /// [`ClientError::Answer`].

@@ -615,11 +615,10 @@ pub struct BackupArgs {
     pub place: PlaceArgs,
 }
 
-/// Reads the arguments of the process, the first of which is its name. `--no-<switch>` turns a switch off, also one that the
-/// environment turns on.
+/// Parses the process arguments, program name first. `--no-<switch>` turns a switch off, even if the environment turns it on.
 ///
 /// # Errors
-/// What clap has to say: help, the version or a usage error, with the exit code for it.
+/// Help, the version or a usage error from clap, with its exit code.
 pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let mut command = command();
     let switches = switches(&command);
@@ -645,10 +644,10 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     Cli::from_arg_matches(&command.try_get_matches_from_mut(args)?).map_err(|error| error.format(&mut command))
 }
 
-/// The tree. Commands that ask no server have no use for the options of clients: their help leaves these out.
+/// Builds the command tree. Commands that contact no server hide the client options in their help.
 pub fn command() -> clap::Command {
     let mut command = Cli::command();
-    // Hands the options down to the commands.
+    // Propagates the global options to the subcommands.
     command.build();
     let hide = |arg: clap::Arg| {
         let is_of_clients = arg.is_global_set();

@@ -6,11 +6,11 @@ use jiff::tz::TimeZone;
 use skald_model::Timestamp;
 use std::fmt::Write;
 
-/// Most series that are drawn: as many as there are colours.
+/// Maximum number of series drawn: one per colour.
 const SERIES_MAX: usize = SHADES.len();
-/// What lines are made of where no colours tell them apart.
+/// Letters that distinguish the series when colour is off.
 const LETTERS: [char; SERIES_MAX] = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
-/// Columns from one time below the chart to the next, and what the longest takes of them.
+/// Columns between labels on the time axis, and the width of the longest label.
 const TIME_DISTANCE: usize = 16;
 const TIME_LEN: usize = 12;
 /// Bits of the dots of a braille character, by row and column.
@@ -24,13 +24,12 @@ pub struct Series {
     pub points: Vec<(f64, f64)>,
 }
 
-/// Where a chart is drawn.
+/// Size and style of a chart.
 pub struct Chart {
     /// Rows of the terminal.
     pub rows: usize,
     /// Columns of the terminal.
     pub columns: usize,
-    /// In which times are shown.
     pub zone: TimeZone,
     /// Whether colours tell series apart.
     pub colored: bool,
@@ -74,7 +73,7 @@ impl Chart {
         let mut cells = vec![(0u8, 0); width * height];
         let place = |&(at, value): &(f64, f64)| {
             let x = (at - start) / (end - start).max(1.0) * (2 * width - 1) as f64;
-            // A mark is in the middle of its row.
+            // A tick is centred in its row.
             let y = (1.0 - (value / step - low) / steps as f64) * (4 * (height - 1)) as f64 + 1.0;
             ((x.round() as usize).min(2 * width - 1), (y.round() as usize).min(4 * height - 1))
         };
@@ -118,7 +117,7 @@ impl Chart {
         time::show(Timestamp((seconds * 1e9) as i64), &self.zone, format)
     }
 
-    /// A character of the line of series `number` of `count`: `shape` in its colour, or its letter.
+    /// One character of series `number` out of `count`: `shape` in the series' colour, or its letter.
     fn stroke(&self, number: usize, count: usize, shape: char) -> String {
         match (self.colored, count) {
             (true, _) => format!("{}{shape}{RESET}", SHADES[number]),
@@ -128,13 +127,13 @@ impl Chart {
     }
 }
 
-/// A series without what is not a number, and its largest value.
+/// Drops non-finite points and returns the series with its largest value.
 fn with_largest(mut series: Series) -> (f64, Series) {
     series.points.retain(|(_, value)| value.is_finite());
     (series.points.iter().map(|point| point.1).fold(f64::MIN, f64::max), series)
 }
 
-/// An axis that holds zero and all from `min` to `max`: its lowest mark in steps, the step, and the number of steps.
+/// An axis that covers zero and `min..=max`. Returns the lowest tick (in steps), the step and the number of steps.
 fn value_axis(min: f64, max: f64) -> (f64, f64, usize) {
     let (min, max) = (min.min(0.0), max.max(0.0));
     let max = if max > min { max } else { 1.0 };
@@ -145,7 +144,7 @@ fn value_axis(min: f64, max: f64) -> (f64, f64, usize) {
     (low, step, ((max / step).ceil() - low).max(1.0) as usize)
 }
 
-/// Three digits of a value, with a letter for thousands.
+/// Formats a value with three significant digits and an SI suffix.
 fn short(value: f64) -> String {
     let units = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];
     let (size, unit) = units.into_iter().find(|(size, _)| value.abs() >= *size).unwrap_or((1.0, ""));
@@ -153,7 +152,7 @@ fn short(value: f64) -> String {
     format!("{}{unit}", format!("{rounded:?}").trim_end_matches(".0"))
 }
 
-/// The dots from one to another.
+/// The dots on a straight line between two points.
 fn line(from: (usize, usize), to: (usize, usize)) -> impl Iterator<Item = (usize, usize)> {
     let steps = from.0.abs_diff(to.0).max(from.1.abs_diff(to.1)).max(1);
     let between = move |a: usize, b: usize, step: usize| (a * (steps - step) + b * step + steps / 2) / steps;

@@ -1,4 +1,4 @@
-//! The HTTP client: where the server is, who asks, and when to ask again.
+//! The HTTP client: address, credentials and retries.
 
 use super::args::ConnectionArgs;
 use super::console::Console;
@@ -13,14 +13,14 @@ use ureq::config::AutoHeaderValue;
 
 /// Everything but the unreserved characters of a URI.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// Largest answer that is read.
+/// Maximum response size.
 const ANSWER_LEN_MAX: u64 = 1 << 30;
-/// How much of an error text is shown.
+/// Maximum size of an error body that is shown.
 const ERROR_LEN_MAX: u64 = 64 << 10;
-/// Longest wait that a server may ask for.
+/// Upper limit for `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
-/// A server, and who asks it.
+/// An HTTP client for one server, with its credentials.
 pub struct Client {
     agent: ureq::Agent,
     /// Scheme, authority and path prefix, without a slash at the end.
@@ -31,54 +31,50 @@ pub struct Client {
     pub retry: Retry,
 }
 
-/// What a server said, with success.
+/// A successful response.
 pub struct Answered {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
 }
 
-/// When to send a failed request again.
+/// The retry policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retry {
-    /// How often; `None` leaves it to the command.
+    /// `None` uses the command's default.
     pub retries: Option<u32>,
-    /// First wait; `None` leaves it to the command.
+    /// Initial backoff; `None` uses the command's default.
     pub min: Option<Duration>,
-    /// Longest wait.
+    /// Maximum backoff.
     pub max: Duration,
 }
 
-/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The server answered with something else than success.
+    /// The server responded with an error status.
     #[error("the server answered {status}: {}{}", words(*status, body), retry_hint(*status, *retry_after))]
     Refused {
-        /// HTTP status.
         status: u16,
-        /// The server's own words.
         body: String,
-        /// How long the server wants to be left alone.
+        /// The delay from the `Retry-After` header.
         retry_after: Option<Duration>,
     },
-    /// No request can be made of this: its URL is too long, for example.
+    /// The request cannot be built, for example because its URL is too long.
     #[error("the request cannot be sent: {0}")]
     Unsendable(#[source] http::Error),
     /// The server could not be reached, or the connection broke.
     #[error("no answer from {base}: {source}")]
     Transport {
-        /// Which server.
+        /// The server's base URL.
         base: String,
         source: ureq::Error,
     },
-    /// The answer is not what the API promises.
+    /// The response is malformed.
     #[error("answer of the server: {0}")]
     Answer(#[source] serde_json::Error),
 }
 
 impl ClientError {
-    /// Exit code of the process.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Refused { status: 400..=499, .. } => 3,
@@ -88,7 +84,7 @@ impl ClientError {
         }
     }
 
-    /// How long the server wants to be left alone.
+    /// The delay from the `Retry-After` header.
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Refused { retry_after, .. } => *retry_after,
@@ -97,7 +93,7 @@ impl ClientError {
     }
 }
 
-/// What the server said, or else what its status means.
+/// The response body or, if it is empty, the status's reason phrase.
 fn words(status: u16, body: &str) -> &str {
     let meaning = || StatusCode::from_u16(status).ok().and_then(|status| status.canonical_reason());
     Some(body.trim_end()).filter(|body| !body.is_empty()).or_else(meaning).unwrap_or("no reason given")
@@ -111,7 +107,7 @@ fn retry_hint(status: u16, retry_after: Option<Duration>) -> String {
     }
 }
 
-/// The text of an error, and for a parse error the query with a mark under the place that the text names.
+/// The error message. For a parse error, adds the query with a caret under the reported position.
 pub fn with_caret(text: String, query: &str) -> String {
     let Some((line, column)) = error_place(&text) else { return text };
     let Some(line) = line.checked_sub(1).and_then(|i| query.split('\n').nth(i)) else { return text };
@@ -130,7 +126,7 @@ fn error_place(text: &str) -> Option<(usize, usize)> {
 }
 
 impl Retry {
-    /// The wait before retry number `attempt` (from 0), or `None` when that is one too many.
+    /// The delay before retry number `attempt` (from 0), or `None` if the retries are used up.
     pub fn wait(&self, attempt: u32, retries: u32, min: Duration, asked: Option<Duration>) -> Option<Duration> {
         if attempt >= self.retries.unwrap_or(retries) {
             return None;
@@ -144,7 +140,7 @@ impl Client {
     /// Checks the settings. Nothing is sent yet.
     ///
     /// # Errors
-    /// Those of settings that cannot be used: all are usage errors.
+    /// A usage error if a setting is invalid.
     pub fn new(args: &ConnectionArgs, quiet: bool) -> Result<Self, CliError> {
         let (base, user_info) = settings::parse_address(&args.addr)?;
         let proxy = match args.proxy_url.as_str() {
@@ -169,10 +165,10 @@ impl Client {
         Ok(Client { agent, base, headers: settings::headers(args, user_info)?, quiet, retry })
     }
 
-    /// Asks for `path` and reads the JSON answer, again as often as the user wants.
+    /// Gets `path` and parses the JSON response, with the configured retries.
     ///
     /// # Errors
-    /// Those of the last attempt.
+    /// The error of the last attempt.
     pub fn get(&self, path: &str, parameters: &[(&str, String)], console: &mut Console) -> Result<serde_json::Value, ClientError> {
         let url = self.url(path, parameters);
         let mut attempt = 0;
@@ -196,10 +192,10 @@ impl Client {
         }
     }
 
-    /// The text at `path`, asked for once.
+    /// Gets `path` as text, without retries.
     ///
     /// # Errors
-    /// A refusal of the server or the loss of the connection.
+    /// The server rejected the request or the connection failed.
     pub fn text(&self, path: &str, accept: &'static str) -> Result<String, ClientError> {
         let headers = HeaderMap::from_iter([(ACCEPT, HeaderValue::from_static(accept))]);
         let Answered { body, .. } = self.send(Method::GET, &self.url(path, &[]), headers, &[])?;
@@ -209,22 +205,22 @@ impl Client {
     /// Posts `body` once and returns the status, which is 2xx.
     ///
     /// # Errors
-    /// A refusal of the server or the loss of the connection.
+    /// The server rejected the request or the connection failed.
     pub fn post(&self, path: &str, content_type: &'static str, body: &[u8]) -> Result<u16, ClientError> {
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
         self.send(Method::POST, &self.url(path, &[]), headers, body).map(|answered| answered.status)
     }
 
-    /// Has something done, once, that has no body.
+    /// Sends a request without a body, without retries.
     ///
     /// # Errors
-    /// A refusal of the server or the loss of the connection.
+    /// The server rejected the request or the connection failed.
     pub fn call(&self, method: Method, path: &str, parameters: &[(&str, String)], console: &mut Console) -> Result<Answered, ClientError> {
         let url = self.announce(path, parameters, console);
         self.send(method, &url, HeaderMap::new(), &[])
     }
 
-    /// The URL of a request, which the user is told unless he wants it quiet.
+    /// Builds a request's URL and prints it, except in quiet mode.
     pub fn announce(&self, path: &str, parameters: &[(&str, String)], console: &mut Console) -> String {
         let url = self.url(path, parameters);
         if !self.quiet {
@@ -233,7 +229,7 @@ impl Client {
         url
     }
 
-    /// What every request carries.
+    /// The headers sent with every request.
     pub fn headers(&self) -> &HeaderMap {
         &self.headers
     }
@@ -260,26 +256,26 @@ impl Client {
         }
         .map_err(lost)?;
         let status = response.status();
-        // 260 is how a server says that it takes nothing for this tenant at the moment.
+        // Status 260 means that ingestion is currently blocked for this tenant.
         if status.is_success() && status.as_u16() != 260 {
             let bytes = response.body_mut().with_config().limit(ANSWER_LEN_MAX).read_to_vec().map_err(lost)?;
             return Ok(Answered { status: status.as_u16(), headers: response.headers().clone(), body: bytes });
         }
         let retry_after = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()).and_then(parse_retry_after);
         let mut bytes = Vec::new();
-        // What arrived of an error text is worth showing even if the connection broke then.
+        // Show a partial error body even if the connection broke.
         let _ = response.body_mut().as_reader().take(ERROR_LEN_MAX).read_to_end(&mut bytes);
         let body = String::from_utf8_lossy(&bytes).into_owned();
         Err(ClientError::Refused { status: status.as_u16(), body, retry_after })
     }
 }
 
-/// `text` as a part of a path or of a query string.
+/// Percent-encodes `text` for a path or query string.
 pub fn escape(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-/// Whole seconds. (The other form, a date, needs two clocks to agree; the backoff serves as well.)
+/// Parses whole seconds only. The date form depends on synchronised clocks, and the normal backoff works as well.
 fn parse_retry_after(text: &str) -> Option<Duration> {
     text.trim().parse().ok().map(Duration::from_secs)
 }

@@ -5,7 +5,7 @@ use clap_complete::Shell;
 use std::ffi::OsString;
 use std::path::Path;
 
-/// The script that the arguments of the process ask for, if they do. It completes the name under which the program was called.
+/// The completion script, if the arguments request one. It applies to the name the program was invoked with.
 pub fn script(arguments: &[OsString]) -> Option<Vec<u8>> {
     let [program, flag] = arguments else { return None };
     let shell = match flag.to_str()?.strip_prefix("--completion-script-")? {

@@ -9,17 +9,15 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time, as a program without a runtime needs it.
+/// A blocking clock, for commands without an async runtime.
 pub trait CliClock: Send + Sync {
     /// Wall clock.
     fn now(&self) -> Timestamp;
     /// Time since some fixed instant; never goes back.
     fn monotonic(&self) -> Duration;
-    /// Returns after `duration`.
     fn sleep(&self, duration: Duration);
 }
 
-/// The machine's clock.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock;
 
@@ -40,24 +38,20 @@ impl CliClock for SystemClock {
     }
 }
 
-/// Where text goes; threads may share it.
+/// A writer that threads can share.
 pub type Output = Arc<Mutex<dyn Write + Send>>;
 
-/// What a command reads, writes and takes the time from.
+/// A command's standard streams and clock.
 pub struct Console {
-    /// Standard input.
     pub stdin: Box<dyn Read + Send>,
     /// Standard output: data only.
     pub stdout: Output,
     /// Standard error: everything else.
     pub stderr: Output,
-    /// Time.
     pub clock: Arc<dyn CliClock>,
-    /// Whether a person looks at standard output.
     pub stdout_is_terminal: bool,
-    /// Rows and columns of that terminal.
+    /// Rows and columns of the terminal on standard output.
     pub stdout_size: (u16, u16),
-    /// Whether a person looks at standard error.
     pub stderr_is_terminal: bool,
     /// Whether the environment asks for no colours (`NO_COLOR`).
     pub no_color: bool,
@@ -75,24 +69,24 @@ impl Console {
         }
     }
 
-    /// Writes data. A terminal shows its control characters, and does not obey them.
+    /// Writes to standard output. On a terminal, control characters are escaped.
     ///
     /// # Errors
-    /// [`CliError::Output`] when standard output takes no more.
+    /// [`CliError::Output`] if writing to standard output fails.
     pub fn data(&mut self, text: &str) -> Result<(), CliError> {
         let text = self.controls(When::Auto).apply(text);
         self.styled(&text)
     }
 
-    /// Writes data with colours of our own. What is not our own in it has gone through [`Console::controls`].
+    /// Writes text with our own colour codes. Any untrusted text in it must have gone through [`Console::controls`].
     ///
     /// # Errors
-    /// [`CliError::Output`] when standard output takes no more.
+    /// [`CliError::Output`] if writing to standard output fails.
     pub fn styled(&mut self, text: &str) -> Result<(), CliError> {
         self.stdout.lock().write_all(text.as_bytes()).map_err(CliError::Output)
     }
 
-    /// What becomes of control characters in data; `--color=always` lets colours through that the data brings.
+    /// How control characters in data are handled. `--color=always` keeps the data's own colour codes.
     pub fn controls(&self, color: When) -> Controls {
         match (self.stdout_is_terminal, color) {
             (false, _) => Controls::Keep,
@@ -101,15 +95,15 @@ impl Console {
         }
     }
 
-    /// Hands buffered data over.
+    /// Flushes standard output.
     ///
     /// # Errors
-    /// [`CliError::Output`] when standard output takes no more.
+    /// [`CliError::Output`] if writing to standard output fails.
     pub fn flush(&mut self) -> Result<(), CliError> {
         self.stdout.lock().flush().map_err(CliError::Output)
     }
 
-    /// Tells the user something, each line behind the time. A standard error that takes no more is no reason to stop.
+    /// Writes a message to standard error, with a timestamp before each line. Write errors are ignored.
     pub fn notice(&mut self, text: &str) {
         let stamp = time::notice_stamp(self.clock.now(), &TimeZone::system());
         let text = if self.stderr_is_terminal { Controls::Show.apply(text) } else { text.into() };
@@ -121,7 +115,7 @@ impl Console {
 /// Opens a file that the user named.
 ///
 /// # Errors
-/// Those of the file system.
+/// File system errors.
 #[allow(clippy::disallowed_methods, reason = "the user's own files, named on the command line; nothing of a store is opened here")]
 pub fn open_file(path: &std::path::Path) -> io::Result<std::fs::File> {
     std::fs::File::open(path)
@@ -130,7 +124,7 @@ pub fn open_file(path: &std::path::Path) -> io::Result<std::fs::File> {
 /// Reads a small file that the user named: a certificate, a key, a token.
 ///
 /// # Errors
-/// Those of the file system, and `InvalidData` above one MiB.
+/// File system errors, and `InvalidData` if the file is larger than 1 MiB.
 pub fn read_small_file(path: &std::path::Path) -> io::Result<Vec<u8>> {
     const LEN_MAX: u64 = 1 << 20;
     let mut bytes = Vec::new();

@@ -1,20 +1,20 @@
-//! Text that is not our own, on a terminal: what would steer the terminal is shown instead.
+//! Escapes control characters in untrusted text, so that a terminal does not interpret them.
 
 use std::borrow::Cow;
 
-/// What becomes of control characters.
+/// How control characters are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Controls {
-    /// They stay: a program or a file takes the text.
+    /// Unchanged, for output to a program or a file.
     Keep,
-    /// They are written as a query would write them, such as `\x1b`.
+    /// Escaped as in a query, such as `\x1b`.
     Show,
-    /// The same, but colours colour.
+    /// Escaped, except for colour codes.
     ShowAllButColors,
 }
 
 impl Controls {
-    /// `text` as it is to be written. Colours in it end with it.
+    /// Returns `text` ready for output. Any colour it sets is reset at its end.
     pub fn apply(self, text: &str) -> Cow<'_, str> {
         if self == Controls::Keep || !text.contains(is_steering) {
             return Cow::Borrowed(text);
@@ -46,7 +46,7 @@ fn is_steering(c: char) -> bool {
     c.is_control() && c != '\n' && c != '\t'
 }
 
-/// What JSON escapes anyway is never met there; the rest is valid in it.
+/// Escapes `c`. JSON output stays valid: characters below 0x20 are already escaped there, and the others use JSON's syntax.
 fn shown(c: char) -> String {
     match u32::from(c) {
         code @ ..0x20 => format!("\\x{code:02x}"),
@@ -54,7 +54,7 @@ fn shown(c: char) -> String {
     }
 }
 
-/// Length of the colour that `text` begins with: `ESC [`, numbers, `m`.
+/// Length of the colour code at the start of `text`: `ESC [`, numbers, `m`.
 fn color_len(text: &str) -> Option<usize> {
     let numbers = text.strip_prefix("\x1b[")?;
     let end = numbers.find(|c: char| !matches!(c, '0'..='9' | ';' | ':'))?;

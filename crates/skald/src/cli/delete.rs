@@ -1,4 +1,4 @@
-//! `delete`: asks for lines to be deleted, lists what was asked for, takes it back.
+//! `delete`: creates, lists and cancels delete requests.
 
 use super::args::{Cli, DeleteCommand, DeleteCreateArgs, OutputMode};
 use super::client::Client;
@@ -32,7 +32,7 @@ struct Receipt {
     rewrites: Vec<Rewrite>,
 }
 
-/// Does what the command says.
+/// Runs the subcommand.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -64,7 +64,7 @@ fn create(client: &Client, args: &DeleteCreateArgs, cli: &Cli, console: &mut Con
 
 fn list(client: &Client, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     let found = client.get(PATH, &[], console)?;
-    // A server without requests says null.
+    // A server with no requests returns null.
     let found = if found.is_null() { Value::Array(Vec::new()) } else { found };
     if cli.output.output == OutputMode::Jsonl {
         return console.data(&format!("{found:#}\n"));
@@ -102,7 +102,7 @@ fn receipt(client: &Client, id: &str, cli: &Cli, console: &mut Console) -> Resul
     Ok(())
 }
 
-/// A time of the API, as people read it.
+/// Formats an API timestamp for display.
 pub fn shown(seconds: f64, zone: &TimeZone) -> String {
     let at = jiff::Timestamp::from_millisecond((seconds * 1000.0).round() as i64).unwrap_or_default();
     at.to_zoned(zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()

@@ -15,7 +15,7 @@ use std::collections::HashMap;
 const BLUE: &str = "\x1b[34m";
 const RED: &str = "\x1b[31m";
 pub const RESET: &str = "\x1b[0m";
-/// Colours from which a label set gets its own.
+/// The palette for label sets.
 pub const SHADES: [&str; 10] =
     ["\x1b[36m", "\x1b[32m", "\x1b[35m", "\x1b[33m", "\x1b[31m", "\x1b[96m", "\x1b[92m", "\x1b[95m", "\x1b[93m", "\x1b[91m"];
 
@@ -29,7 +29,7 @@ pub struct EntryPrinter<'a> {
     highlight: Highlight,
 }
 
-/// Whether data goes out in colour.
+/// Whether output is coloured.
 pub fn is_colored(color: When, console: &Console) -> bool {
     match color {
         When::Auto => console.stdout_is_terminal && !console.no_color,
@@ -39,7 +39,7 @@ pub fn is_colored(color: When, console: &Console) -> bool {
 }
 
 impl<'a> EntryPrinter<'a> {
-    /// A printer for the answers to `query`; tells on standard error which labels it leaves out.
+    /// Creates a printer for the results of `query`. Reports the label filters on standard error.
     pub fn new(cli: &'a Cli, args: &'a EntryArgs, query: &str, console: &mut Console) -> Self {
         for (what, names) in [("Ignoring labels key", &args.exclude_label), ("Print only labels key", &args.include_label)] {
             if !cli.output.quiet && !names.is_empty() {
@@ -117,7 +117,7 @@ impl<'a> EntryPrinter<'a> {
     fn default_line(&self, out: &mut String, entry: &Entry, labels: &str, width: usize) {
         let at = self.cli.output.output_timestamp_format.show(entry.at, &self.zone);
         let line = self.controls.apply(entry.line.trim());
-        // A mark inside a colour would break it.
+        // A highlight would break the line's own colour codes.
         let has_colors = self.controls == Controls::ShowAllButColors && line.contains('\x1b');
         let line = if has_colors { line } else { self.highlight.mark(&line) };
         let label_color = match self.args.colored_output {
@@ -155,7 +155,7 @@ impl<'a> EntryPrinter<'a> {
     }
 }
 
-/// What is printed of a label set.
+/// The printed part of a label set.
 struct Shown {
     text: String,
     pairs: Labels,
@@ -175,7 +175,7 @@ fn common_labels(entries: &[Entry]) -> Labels {
     Labels::from_pairs(common).expect("a part of a label set has no name twice")
 }
 
-/// Tells the labels that are left out because all have them.
+/// Reports the common labels, which are omitted from each entry.
 pub fn tell_common(common: &Labels, cli: &Cli, console: &mut Console) {
     if !cli.output.quiet && !common.is_empty() {
         console.notice(&format!("Common labels: {common}"));

@@ -5,24 +5,22 @@ use skald_logql::exec::EvalError;
 use std::io;
 use std::path::PathBuf;
 
-/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
     /// A flag or argument cannot be used as given.
     #[error("{0}")]
     Usage(String),
-    /// A time or duration cannot be read.
+    /// A time or duration cannot be parsed.
     #[error("{flag}: {source}")]
     Time {
         /// The flag or argument that holds it.
         flag: &'static str,
-        /// What is wrong with it.
         source: TimeError,
     },
     /// A file that a flag names cannot be read.
     #[error("read {}: {source}", path.display())]
     File {
-        /// The file.
+        /// As given on the command line.
         path: PathBuf,
         source: io::Error,
     },
@@ -33,63 +31,61 @@ pub enum CliError {
         what: &'static str,
         source: ureq::Error,
     },
-    /// The request failed.
     #[error(transparent)]
     Request(#[from] ClientError),
-    /// Rules are wrong, or cannot be understood.
+    /// Rules are invalid or cannot be parsed.
     #[error("{0}")]
     Rules(String),
     /// A command that reads a store directly failed.
     #[error("{0}")]
     Store(String),
-    /// A live tail ended, or did not begin.
+    /// A live tail ended or failed to start.
     #[error(transparent)]
     Tail(#[from] TailError),
-    /// The server said no to the query.
+    /// The server rejected the query.
     #[error("{}", super::client::with_caret(source.to_string(), query))]
     Query {
         query: String,
-        /// What the server said.
+        /// The server's error.
         source: ClientError,
     },
-    /// The batch of one paging step is smaller than the number of entries at one time.
+    /// More entries share one timestamp than fit in a page.
     #[error("all {batch} entries of a batch are at {at} ns: paging cannot get past them, use a larger --batch")]
     BatchTooSmall {
-        /// Entries asked for.
+        /// The page size.
         batch: usize,
-        /// The time that they share.
+        /// The shared timestamp.
         at: i64,
     },
     /// A file of a parallel download cannot be written or read.
     #[error("{}: {source}", path.display())]
     Part {
-        /// The file.
+        /// The part file.
         path: PathBuf,
         source: io::Error,
     },
-    /// The query of a local evaluation is wrong.
+    /// The query of a local evaluation is invalid.
     #[error("{}", super::client::with_caret(why.clone(), query))]
     LocalQuery {
         query: String,
-        /// What is wrong with it.
+        /// The error message.
         why: String,
     },
-    /// A local evaluation has no answer.
+    /// A local evaluation failed.
     #[error("{}", .0.to_string().trim_end())]
     Evaluation(#[from] EvalError),
     /// Standard input cannot be read.
     #[error("read standard input: {0}")]
     Input(#[source] io::Error),
-    /// Standard output takes no more.
+    /// Standard output cannot be written.
     #[error("write to standard output: {0}")]
     Output(#[source] io::Error),
-    /// So many pushes were refused one after the other that the rest would be too.
+    /// Gave up after this many consecutive rejected pushes.
     #[error("gave up: the last {0} batches were refused, and so was a single line of them")]
     GaveUp(u32),
 }
 
 impl CliError {
-    /// Exit code of the process.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) | Self::Time { .. } | Self::File { .. } | Self::Connection { .. } | Self::LocalQuery { .. } => 2,

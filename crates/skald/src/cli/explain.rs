@@ -8,10 +8,10 @@ use super::size::human_bytes;
 use serde_json::Value;
 use std::fmt::Write;
 
-/// How much is shown of what blocks must hold.
+/// Maximum displayed length of the text that blocks must contain.
 const TEXT_LEN_MAX: usize = 100;
 
-/// Runs a query and prints what it did instead of its answer: a table, or with `-o jsonl` the JSON of the server.
+/// Runs a query and prints its execution plan instead of the result: a table, or the server's JSON with `-o jsonl`.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -60,7 +60,7 @@ fn operator(out: &mut String, node: &Value, level: usize) {
     node["inputs"].as_array().into_iter().flatten().for_each(|input| operator(out, input, level + 1));
 }
 
-/// What was read, and what became of it.
+/// Renders what a leaf read and how it was filtered.
 fn leaf(out: &mut String, node: &Value, level: usize) {
     let measured = &node["measured"];
     let (blocks, lines, bytes) = (&measured["blocks"], &measured["lines"], &measured["bytes"]);
@@ -145,7 +145,7 @@ fn line(out: &mut String, level: usize, text: &str) {
     }
 }
 
-/// A text that may be long, in the default output.
+/// Truncates long text for the default output.
 fn cut(text: &str) -> String {
     match text.char_indices().nth(TEXT_LEN_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -157,7 +157,7 @@ fn word(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Steps and their milliseconds, in the order of the work.
+/// The milliseconds of each step, in execution order.
 fn times(times: &Value) -> String {
     let steps = ["index", "overlap", "directory", "filters", "fetch", "decode", "evaluate", "merge", "finish"];
     let spent = steps.iter().filter_map(|step| times.get(*step).map(|spent| format!("{step} {spent} ms")));

@@ -1,4 +1,4 @@
-//! A server that records what it is asked and answers what the test wants.
+//! A test server that records requests and returns scripted responses.
 #![allow(clippy::disallowed_methods, reason = "a real socket is what these tests are about")]
 
 use std::collections::HashMap;
@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-/// A request that arrived.
+/// A recorded request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
     pub method: String,
@@ -29,7 +29,7 @@ impl Seen {
     }
 }
 
-/// An answer; status 0 closes the connection without one.
+/// A response. Status 0 closes the connection without responding.
 #[derive(Debug, Clone)]
 pub struct Reply {
     pub status: u16,
@@ -55,7 +55,7 @@ pub struct FakeServer {
 }
 
 impl FakeServer {
-    /// Answers each request with what `handle` makes of it and of how many came before.
+    /// Responds with the result of `handle`, which gets the request and the number of earlier requests.
     pub fn start(handle: impl Fn(&Seen, usize) -> Reply + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = format!("http://{}", listener.local_addr().expect("bound"));

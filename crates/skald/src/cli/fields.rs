@@ -10,7 +10,7 @@ use super::lookup::{rejected, span};
 use super::query::seconds;
 use serde::Deserialize;
 
-/// The answer leaves out what it has nothing of.
+/// The server omits empty lists.
 #[derive(Deserialize)]
 struct Answer {
     #[serde(default)]

@@ -1,16 +1,16 @@
-//! `fmt`: lays a query out for people.
+//! `fmt`: pretty-prints a query.
 
 use super::console::Console;
 use super::error::CliError;
 use std::io::Read;
 
-/// Reads a query from standard input and prints it laid out.
+/// Reads a query from standard input and prints it formatted.
 ///
 /// # Errors
-/// What is wrong with the query.
+/// The query is invalid.
 pub fn run(console: &mut Console) -> Result<(), CliError> {
     let mut text = Vec::new();
-    // One byte more than the parser takes, so that it says what is wrong.
+    // Read one byte more than the parser's limit, so that it reports an oversized query.
     console.stdin.by_ref().take(skald_logql::TEXT_BYTES_MAX as u64 + 1).read_to_end(&mut text).map_err(CliError::Input)?;
     let text = String::from_utf8_lossy(&text);
     let query = text.trim_start_matches('\u{feff}').trim_end();

@@ -1,19 +1,17 @@
-//! Marks in a line what the query's line filters looked for.
+//! Highlights the matches of a query's line filters.
 
 use regex::Regex;
 use std::borrow::Cow;
 
-/// What to mark.
 pub struct Highlight(Option<Regex>);
 
 impl Highlight {
-    /// Marks nothing.
+    /// Highlights nothing.
     pub fn none() -> Self {
         Highlight(None)
     }
 
-    /// Marks what the `|=` and `|~` filters of `query` look for. A pattern that is not understood is not marked; the query is
-    /// the server's to judge.
+    /// Highlights matches of the `|=` and `|~` filters in `query`. Invalid patterns are skipped: the server validates the query.
     pub fn of_query(query: &str) -> Self {
         let patterns: Vec<String> = filters(query)
             .into_iter()
@@ -24,7 +22,7 @@ impl Highlight {
         Highlight(if patterns.is_empty() { None } else { Regex::new(&patterns.join("|")).ok() })
     }
 
-    /// `line` with the marks in it.
+    /// Returns `line` with its matches highlighted.
     pub fn mark<'a>(&self, line: &'a str) -> Cow<'a, str> {
         match &self.0 {
             Some(regex) => regex.replace_all(line, |found: &regex::Captures<'_>| match &found[0] {
@@ -64,7 +62,7 @@ fn filters(query: &str) -> Vec<(bool, String)> {
     found
 }
 
-/// The string that `text` begins with, without its quotes and escapes, and what follows it.
+/// Parses the string literal at the start of `text`. Returns its unescaped value and the rest.
 fn string_literal(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('`') {
         let (inside, after) = rest.split_once('`')?;

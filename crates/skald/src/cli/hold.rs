@@ -45,7 +45,7 @@ struct Hold {
     reason: String,
 }
 
-/// Does what the command says.
+/// Runs the subcommand.
 ///
 /// # Errors
 /// See [`CliError`].

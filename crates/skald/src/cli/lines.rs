@@ -4,19 +4,17 @@ use std::io::{self, BufRead};
 /// Longest line that is sent, in bytes. Servers refuse far shorter ones; this bounds memory.
 pub const LINE_LEN_MAX: usize = 16 << 20;
 
-/// Splits what a reader gives into lines.
+/// Splits a reader's input into lines.
 pub struct Lines<R> {
     reader: R,
     line: Vec<u8>,
     number: u64,
 }
 
-/// One line.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Line<'a> {
-    /// All of it but the newline.
+    /// A line without its newline.
     Text {
-        /// The line.
         text: Cow<'a, str>,
         /// Whether bytes that are not UTF-8 were replaced.
         replaced: bool,
@@ -29,20 +27,18 @@ pub enum Line<'a> {
 }
 
 impl<R: BufRead> Lines<R> {
-    /// Lines of `reader`.
     pub fn new(reader: R) -> Self {
         Lines { reader, line: Vec::new(), number: 0 }
     }
 
-    /// Where the lines come from.
     pub fn reader(&self) -> &R {
         &self.reader
     }
 
-    /// Some of what comes next, without taking it; empty at the end.
+    /// Returns the buffered input without consuming it; empty at EOF.
     ///
     /// # Errors
-    /// The reader's.
+    /// Read errors.
     pub fn peek(&mut self) -> io::Result<&[u8]> {
         loop {
             match self.reader.fill_buf() {
@@ -53,10 +49,10 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
-    /// The next line; the last one may lack its newline. Nothing follows the last newline.
+    /// The next line. The last one may lack a newline, and a trailing newline adds no empty line.
     ///
     /// # Errors
-    /// The reader's; what it gave of an unfinished line before is lost.
+    /// Read errors. A partly read line is lost.
     pub fn next(&mut self) -> io::Result<Option<Line<'_>>> {
         self.line.clear();
         self.line.shrink_to(1 << 20);
@@ -89,7 +85,7 @@ impl<R: BufRead> Lines<R> {
             (true, true) => Some(Line::TooLong { number: self.number }),
             (true, false) => {
                 let text = String::from_utf8_lossy(&self.line);
-                // A borrowed text is the bytes themselves.
+                // The text is only copied if bytes were replaced.
                 let replaced = matches!(text, Cow::Owned(_));
                 Some(Line::Text { text, replaced })
             }

@@ -1,6 +1,6 @@
-//! `--stdin`: a query over lines from standard input, evaluated here. No server is asked.
+//! `--stdin`: evaluates a query over standard input, without a server.
 //!
-//! A log query prints lines as they come, in their order. A metric query has one step, at the time at which it began, and all lines are of then.
+//! A log query prints lines in order as they arrive. A metric query has a single step at its start time, and all lines get that timestamp.
 
 use super::answer::Entry;
 use super::args::{Ask, Cli, EntryArgs};
@@ -21,10 +21,10 @@ use std::time::Duration;
 
 /// Bytes of lines that are evaluated at a time.
 const BATCH_LEN: usize = 1 << 20;
-/// What a query that begins with a stage selects.
+/// The selector added to a query that starts with a stage.
 const SELECTOR: &str = "{source=\"logcli\"}";
 
-/// Answers a query.
+/// Evaluates a query.
 ///
 /// # Errors
 /// See [`CliError`]. Only `query` and `instant-query` work without a server.
@@ -73,7 +73,7 @@ fn print_lines(plan: &LogPlan, query: &str, entries: &EntryArgs, cli: &Cli, cons
     })
 }
 
-/// The answer of a metric query, as a server writes it.
+/// The result of a metric query, in the server's format.
 fn count_lines(plan: &MetricPlan, now: Timestamp, console: &mut Console) -> Result<Value, CliError> {
     let mut states: Vec<(Labels, LeafState)> =
         plan.leaves().iter().map(|leaf| (selected(leaf.selector()), LeafState::new(Arc::clone(leaf)))).collect();
@@ -86,13 +86,13 @@ fn count_lines(plan: &MetricPlan, now: Timestamp, console: &mut Console) -> Resu
     Ok(as_json(&plan.finish(states.into_iter().map(|(_, state)| state).collect())?))
 }
 
-/// The labels that a selector asks for: the lines have them, whatever it is.
+/// The labels of a selector's equality matchers. All input lines get these labels.
 fn selected(selector: &Selector) -> Labels {
     let pairs: BTreeMap<&str, &str> = selector.equalities().collect();
     Labels::from_pairs(pairs).expect("a map has no name twice")
 }
 
-/// Hands the lines of standard input over, before it waits for more. Their time is `at`, or that of reading.
+/// Passes lines from standard input to `evaluate` before blocking for more. Their timestamp is `at`, or else the time they were read.
 fn read(
     console: &mut Console,
     at: Option<Timestamp>,
@@ -138,7 +138,7 @@ fn as_json(result: &MetricResult) -> Value {
     }
 }
 
-/// Seconds, with milliseconds where there are some.
+/// Seconds, with a millisecond fraction unless it is zero.
 fn seconds(at: Timestamp) -> Value {
     match at.0.div_euclid(1_000_000) {
         millis if millis % 1000 == 0 => (millis / 1000).into(),

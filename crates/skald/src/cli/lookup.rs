@@ -60,7 +60,7 @@ pub fn series(client: &Client, args: &SeriesArgs, cli: &Cli, console: &mut Conso
     }
 }
 
-/// How many values each label has and in how many streams it is.
+/// For each label, the number of distinct values and of streams that have it.
 fn analysis(streams: &[Labels]) -> String {
     let mut names: BTreeMap<&str, (HashSet<&str>, usize)> = BTreeMap::new();
     for (name, value) in streams.iter().flat_map(Labels::iter) {
@@ -79,7 +79,7 @@ fn analysis(streams: &[Labels]) -> String {
     out
 }
 
-/// Counts what a selector covers.
+/// Prints the index statistics of a selector.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -95,7 +95,7 @@ pub fn stats(client: &Client, args: &StatsArgs, cli: &Cli, console: &mut Console
     console.styled(&format!("{{\n{}}}\n", rows.concat()))
 }
 
-/// Start and end of a span, as the API reads them.
+/// The start and end of the time range as API parameters.
 ///
 /// # Errors
 /// [`CliError::Time`], and a usage error when the end is before the start.
@@ -104,7 +104,7 @@ pub fn span(args: &TimeArgs, cli: &Cli, console: &Console) -> Result<(String, St
     Ok((epoch_nanos(range.start), epoch_nanos(range.end)))
 }
 
-/// The server's refusal of `query`.
+/// Attaches `query` to the server's error.
 pub fn rejected(source: ClientError, query: &str) -> CliError {
     CliError::Query { query: query.to_owned(), source }
 }

@@ -1,7 +1,7 @@
-//! The command line: pushes files to a server and asks it questions.
+//! The command-line client: pushes files to a server and queries it.
 //!
-//! Standard output carries data only; the URL of each request, notices and errors go to standard error, each line behind a
-//! timestamp. Exit codes: 0 done, 1 failure, 2 usage, 3 the server rejected the request, 4 no answer from the server.
+//! Standard output carries data only. Request URLs, notices and errors go to standard error, with a timestamp on each line. Exit codes: 0
+//! success, 1 failure, 2 usage error, 3 the server rejected the request, 4 no response from the server.
 
 mod answer;
 pub mod args;
@@ -50,7 +50,7 @@ use args::{Ask, Cli};
 use client::Client;
 use error::CliError;
 
-/// Runs a command of the client and returns the exit code of the process. Errors are told on standard error.
+/// Runs a client command and returns the exit code. Errors are printed to standard error.
 pub fn run(cli: &Cli, ask: &Ask, console: &mut Console) -> u8 {
     let result = execute(cli, ask, console).and_then(|code| console.flush().map(|()| code));
     match result {

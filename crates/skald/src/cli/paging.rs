@@ -1,54 +1,54 @@
-//! Walks a span of time page by page without losing or repeating an entry.
+//! Pages through a time range without losing or repeating an entry.
 
 use super::answer::Entry;
 use super::error::CliError;
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::HashMap;
 
-/// What to ask for next.
+/// The next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Page {
     pub range: TimeRange,
-    /// Most entries.
     pub limit: u64,
 }
 
-/// State of a walk.
+/// Pagination state.
 ///
-/// Each page begins at the last time of the one before, because more entries may have that time; those that were seen are
-/// known by their labels and line, and left out.
+/// Each page starts at the previous page's last timestamp, because more entries may share it. Entries already seen are recognised by labels
+/// and line, and skipped.
 #[derive(Debug)]
 pub struct Paging {
-    /// What has not been walked yet.
+    /// The remaining range.
     range: TimeRange,
     forward: bool,
-    /// Whether entries have a least distance. Some servers leave the others out after they counted them for the limit: a short page says nothing.
+    /// Whether the query has a minimum interval between entries. Some servers apply it after the limit, so a short page need not be the
+    /// last.
     thinned: bool,
     batch: u64,
     /// How many entries are still wanted.
     wanted: u64,
-    /// Entries seen at the last time, and how often.
+    /// Entries seen at the last timestamp, with their counts.
     seen: HashMap<(Labels, String), u64>,
     seen_at: Option<Timestamp>,
     done: bool,
 }
 
 impl Paging {
-    /// A walk over `range`; `limit` 0 wants everything.
+    /// A `limit` of 0 means no limit.
     pub fn new(range: TimeRange, forward: bool, batch: u32, limit: u64) -> Self {
         let wanted = if limit == 0 { u64::MAX } else { limit };
         Paging { range, forward, thinned: false, batch: u64::from(batch), wanted, seen: HashMap::new(), seen_at: None, done: false }
     }
 
-    /// The same walk where entries have a least distance: it ends when nothing new comes.
+    /// Sets whether the query has a minimum interval between entries. If so, paging ends when a page has nothing new.
     pub fn thinned(self, thinned: bool) -> Self {
         Paging { thinned, ..self }
     }
 
-    /// What to ask for next; nothing when the walk is at its end.
+    /// The next request, or `None` when done.
     ///
     /// # Errors
-    /// [`CliError::BatchTooSmall`] when the entries of one time fill a whole page, so that no page leads past them.
+    /// [`CliError::BatchTooSmall`] if entries with one timestamp fill a whole page, so paging cannot advance.
     pub fn next_page(&self) -> Result<Option<Page>, CliError> {
         if self.done {
             return Ok(None);
@@ -60,7 +60,7 @@ impl Paging {
         }
     }
 
-    /// Takes the answer to `page`; returns its new entries in the order of the walk.
+    /// Takes the response to `page` and returns its new entries in query order.
     ///
     /// # Errors
     /// [`CliError::BatchTooSmall`] when a full page holds nothing new.

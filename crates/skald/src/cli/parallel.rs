@@ -1,4 +1,4 @@
-//! `query --parallel-…`: downloads a span of time in jobs, several at a time, onto standard output or into a file for each.
+//! `query --parallel-…`: downloads a time range in concurrent jobs, to standard output or to one file per job.
 #![allow(clippy::disallowed_methods, reason = "the user's own files, named on the command line; nothing of a store is opened here")]
 
 #[cfg(test)]
@@ -21,7 +21,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Downloads the entries of `range`. After a failure no job begins; files that are whole stay, and the same command goes on from there.
+/// Downloads the entries of `range`. No new job starts after a failure. Complete files are kept, so rerunning the command resumes the
+/// download.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -33,7 +34,7 @@ pub fn run(question: &Question<'_>, range: TimeRange, console: &mut Console) -> 
     }
     let jobs = Jobs::new(range, &args.parallel_duration, question.args.forward)?;
     let mut printed = console.share();
-    // Nobody looks at a file.
+    // Part files get no terminal formatting.
     printed.stdout_is_terminal &= !has_parts;
     let printer = EntryPrinter::new(question.cli, &question.args.entries, &question.args.query, &mut printed);
     let download = &Download { question, jobs, printer, next: AtomicU64::new(0), done: Mutex::default() };
@@ -48,7 +49,7 @@ struct Download<'a> {
     question: &'a Question<'a>,
     jobs: Jobs,
     printer: EntryPrinter<'a>,
-    /// The first job that nobody has.
+    /// The next unclaimed job.
     next: AtomicU64,
     done: Mutex<Done>,
 }
@@ -56,14 +57,14 @@ struct Download<'a> {
 #[derive(Default)]
 struct Done {
     count: u64,
-    /// Jobs whose files are merged: all before this one.
+    /// The files of all jobs before this one are merged.
     merged: u64,
     /// Jobs that are done and not merged.
     waiting: BTreeSet<u64>,
 }
 
 impl Download<'_> {
-    /// Does one job after the other until none is left.
+    /// Runs jobs until none is left.
     fn work(&self, console: &mut Console) -> Result<(), CliError> {
         loop {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
@@ -106,7 +107,7 @@ impl Download<'_> {
         }
     }
 
-    /// Tells that a job is done, and prints the files whose turn it is.
+    /// Reports a finished job and prints the files that are next in order.
     fn finish(&self, number: u64, console: &mut Console) -> Result<(), CliError> {
         let args = &self.question.args.parallel;
         let mut done = self.done.lock();
@@ -139,14 +140,14 @@ impl Download<'_> {
         if self.question.args.parallel.keep_parts { Ok(()) } else { fs::remove_file(path).map_err(failed) }
     }
 
-    /// The file of a job, named for its span in seconds of UTC.
+    /// A job's file, named after its time range in UTC, to the second.
     fn part(&self, range: TimeRange) -> PathBuf {
         let [start, end] = [range.start, range.end].map(|at| time::show(at, &TimeZone::UTC, "%Y%m%dT%H%M%S"));
         format!("{}_{start}_{end}.part", self.question.args.parallel.part_path_prefix).into()
     }
 }
 
-/// A span of time cut into jobs, from its beginning on: a later run with the same beginning finds the same files.
+/// A time range split into jobs from its start, so that a later run with the same start finds the same files.
 struct Jobs {
     range: TimeRange,
     nanos: u64,
@@ -154,7 +155,7 @@ struct Jobs {
 }
 
 impl Jobs {
-    /// Below a second two jobs would write to one file.
+    /// Rejects durations below one second, because two jobs would share a file name.
     fn new(range: TimeRange, duration: &str, forward: bool) -> Result<Self, CliError> {
         const FLAG: &str = "--parallel-duration";
         let duration = time::parse_duration(duration).map_err(|source| CliError::Time { flag: FLAG, source })?;

@@ -1,4 +1,4 @@
-//! How far a long run is, on standard error.
+//! A progress indicator on standard error.
 
 use super::args::When;
 use super::size::human_bytes;
@@ -7,18 +7,16 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Redraws in a second.
 const REDRAWS_PER_SECOND: u8 = 10;
 
-/// A line that says how many lines and bytes are done, and how fast.
+/// A status line with the lines and bytes done, and the rate.
 pub struct Progress {
     bar: ProgressBar,
     lines: Arc<AtomicU64>,
 }
 
 impl Progress {
-    /// Shows progress when `when` says so; `Auto` is where a person looks at standard error. `total` is the number of bytes, where
-    /// it is known.
+    /// `Auto` shows progress only if standard error is a terminal. `total` is the number of bytes, if known.
     pub fn new(when: When, is_terminal: bool, total: Option<u64>) -> Self {
         let target = match when {
             When::Auto if is_terminal => ProgressDrawTarget::stderr_with_hz(REDRAWS_PER_SECOND),
@@ -30,23 +28,21 @@ impl Progress {
         Progress { bar, lines }
     }
 
-    /// Shows nothing.
     pub fn hidden() -> Self {
         Self::new(When::Never, false, None)
     }
 
-    /// Counts what was done.
     pub fn add(&self, lines: u64, bytes: u64) {
         self.lines.fetch_add(lines, Ordering::Relaxed);
         self.bar.inc(bytes);
     }
 
-    /// Runs `work`, which may write to the terminal, without the progress line in its way.
+    /// Hides the progress line while `work` runs, so that it can write to the terminal.
     pub fn aside<T>(&self, work: impl FnOnce() -> T) -> T {
         self.bar.suspend(work)
     }
 
-    /// Takes the line away.
+    /// Clears the progress line.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
@@ -70,7 +66,7 @@ fn style(has_total: bool, lines: Arc<AtomicU64>) -> ProgressStyle {
         })
 }
 
-/// Standard error as a terminal, whatever it is.
+/// Treats standard error as a terminal even if it is not one.
 #[derive(Debug)]
 struct PlainStderr;
 

@@ -13,7 +13,7 @@ use super::{explain, parallel, samples, statistics, time};
 use serde_json::Value;
 use skald_model::{TimeRange, Timestamp};
 
-/// Runs a query over a span of time, page by page.
+/// Runs a range query, page by page.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -52,19 +52,17 @@ pub fn range(client: &Client, args: &QueryArgs, cli: &Cli, console: &mut Console
     Ok(())
 }
 
-/// A query over whatever span of time, its flags checked.
+/// A query with validated flags, to be run over any time range.
 pub struct Question<'a> {
     client: &'a Client,
-    /// What was asked for.
     pub args: &'a QueryArgs,
-    /// How to show it.
     pub cli: &'a Cli,
     step: Option<String>,
     interval: Option<String>,
 }
 
 impl Question<'_> {
-    /// Prints the entries of `range` page by page; `limit` 0 wants everything. A metric query has samples instead, and prints nothing.
+    /// Prints the entries of `range` page by page; a `limit` of 0 means no limit. A metric query returns its samples and prints nothing.
     ///
     /// # Errors
     /// See [`CliError`].
@@ -107,7 +105,7 @@ impl Question<'_> {
     }
 }
 
-/// Runs a metric query at one time.
+/// Runs an instant query.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -126,7 +124,7 @@ pub fn instant(client: &Client, args: &InstantQueryArgs, cli: &Cli, console: &mu
     }
 }
 
-/// Asks an endpoint that answers as queries do.
+/// Calls an endpoint that returns a query response.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -144,7 +142,7 @@ pub fn ask(
     }
 }
 
-/// Tells the warnings of an answer, and its cost where that is asked for.
+/// Prints a response's warnings, and its statistics if requested.
 pub fn show_remarks(answer: &QueryAnswer, cli: &Cli, console: &mut Console) {
     for warning in &answer.warnings {
         console.notice(&format!("warning of the server: {warning}"));
@@ -154,7 +152,7 @@ pub fn show_remarks(answer: &QueryAnswer, cli: &Cli, console: &mut Console) {
     }
 }
 
-/// A time as the API reads it. Numbers of up to ten characters would be taken for seconds, so those are written as such.
+/// Formats a timestamp for the API. It reads numbers of up to ten characters as seconds, so such values are converted to seconds.
 pub fn epoch_nanos(at: Timestamp) -> String {
     let nanos = at.0.to_string();
     if nanos.len() > 10 { nanos } else { format!("{:.9}", at.0 as f64 / 1e9) }

@@ -1,4 +1,4 @@
-//! `rules`: checks and tests rule files, and brings them to the server.
+//! `rules`: checks, tests and uploads rule files.
 
 use super::args::RulesCommand;
 use super::client::{self, Client, ClientError};
@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 const PATH: &str = "/loki/api/v1/rules";
 const YAML: &str = "application/yaml";
 
-/// Reads rule files, and prints their errors and warnings. No server is asked.
+/// Checks rule files locally and prints their errors and warnings.
 ///
 /// # Errors
-/// When a file is wrong, after all were checked.
+/// A file is invalid. All files are checked first.
 pub fn check(files: &[PathBuf], console: &mut Console) -> Result<Vec<RuleFile>, CliError> {
     let mut valid = Vec::new();
     for path in files {
@@ -32,10 +32,10 @@ pub fn check(files: &[PathBuf], console: &mut Console) -> Result<Vec<RuleFile>, 
     }
 }
 
-/// Runs the unit tests of some files. No server is asked.
+/// Runs the unit tests in `files` locally.
 ///
 /// # Errors
-/// When a file is wrong, or a test has failed.
+/// A file is invalid or a test failed.
 pub fn test(files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
     let (mut all, mut failed) = (0, 0);
     for path in files {
@@ -56,7 +56,7 @@ pub fn test(files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
     if failed == 0 { Ok(()) } else { Err(CliError::Rules(format!("{failed} of {all} tests failed"))) }
 }
 
-/// A valid rule file. Errors and warnings are printed.
+/// Loads a rule file and prints its errors and warnings. Returns `None` if it is invalid.
 fn load(path: &Path, console: &mut Console) -> Option<RuleFile> {
     let (findings, file) = match read(path).map_err(|why| vec![why]).and_then(|text| skald_ruler::check(&text)) {
         Ok(checked) => (checked.warnings(), Some(checked.file)),
@@ -72,7 +72,7 @@ fn read(path: &Path) -> Result<String, Finding> {
     Ok(decode_text(&bytes).map_err(|error| Finding { place: error.place(), message: error.to_string() })?.into_owned())
 }
 
-/// Does what the command says.
+/// Runs the subcommand.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -111,7 +111,7 @@ fn listed(client: &Client) -> Result<BTreeMap<String, Vec<Group>>, CliError> {
     }
 }
 
-/// Has the namespaces of some files be what the files say. Others stay.
+/// Makes the server's namespaces match `files`. Other namespaces are left alone.
 fn sync(client: &Client, files: &[PathBuf], console: &mut Console) -> Result<(), CliError> {
     let mut wanted: BTreeMap<String, Vec<Group>> = BTreeMap::new();
     for (path, file) in files.iter().zip(check(files, console)?) {

@@ -1,4 +1,4 @@
-//! Answers of metric queries: JSON for programs; on a terminal a chart of a range, and a table of an instant.
+//! Prints metric query results: JSON for programs; on a terminal, a chart for a range query and a table for an instant query.
 
 use super::answer;
 use super::args::{Cli, OutputMode, When};
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 /// Seconds since 1970, and a value as text.
 type Point = (f64, String);
 
-/// What a matrix or a vector holds.
+/// One series of a matrix or vector.
 #[derive(Deserialize)]
 struct Samples {
     metric: BTreeMap<String, String>,

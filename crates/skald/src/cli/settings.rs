@@ -1,4 +1,4 @@
-//! What the connection flags mean: address, credentials, headers, TLS.
+//! Interprets the connection flags: address, credentials, headers, TLS.
 
 use super::args::ConnectionArgs;
 use super::console::read_small_file;
@@ -10,15 +10,14 @@ use percent_encoding::percent_decode_str;
 use std::path::Path;
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig};
 
-/// Where a server listens unless told otherwise.
 pub const DEFAULT_ADDRESS: &str = "http://localhost:3100";
 
-/// Splits `scheme://user:password@host:port/prefix` into the address without credentials, and them.
+/// Splits `scheme://user:password@host:port/prefix` into the bare address and the credentials.
 ///
 /// # Errors
 /// Usage errors.
 pub fn parse_address(address: &str) -> Result<(String, Option<(String, String)>), CliError> {
-    // A variable that is set to nothing says nothing.
+    // An empty environment variable counts as unset.
     let address = if address.is_empty() { DEFAULT_ADDRESS } else { address };
     let usage = |why: &str| CliError::Usage(format!("--addr {address:?}: {why}"));
     // The address may hold a password, so it is only repeated where it does not parse as one with credentials.
@@ -43,7 +42,7 @@ pub fn parse_address(address: &str) -> Result<(String, Option<(String, String)>)
     Ok((format!("{scheme}://{host}{}", uri.path().trim_end_matches('/')), credentials))
 }
 
-/// What every request carries; `user_info` are credentials from the address.
+/// The headers sent with every request. `user_info` holds the credentials from the address.
 ///
 /// # Errors
 /// Usage errors.
@@ -78,7 +77,7 @@ pub fn headers(args: &ConnectionArgs, user_info: Option<(String, String)>) -> Re
     Ok(headers)
 }
 
-/// Value of the header that says who asks.
+/// The value of the authorization header.
 fn credentials(args: &ConnectionArgs, user_info: Option<(String, String)>) -> Result<Option<String>, CliError> {
     let given = (!args.username.is_empty() || !args.password.is_empty()).then(|| (args.username.clone(), args.password.clone()));
     let token = match (args.bearer_token.as_str(), args.bearer_token_file.as_str()) {
@@ -97,7 +96,7 @@ fn credentials(args: &ConnectionArgs, user_info: Option<(String, String)>) -> Re
     }
 }
 
-/// How to know the server and be known by it.
+/// TLS settings: server verification and the client certificate.
 ///
 /// # Errors
 /// Usage errors, among them files that cannot be read.

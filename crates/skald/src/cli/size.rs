@@ -1,6 +1,6 @@
-//! Sizes for people.
+//! Human-readable sizes.
 
-/// Bytes with a decimal unit, two digits where the first is the only one before the point.
+/// Formats bytes with an SI unit. From kB up, values below 10 get one decimal.
 pub fn human_bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
     let (mut value, mut unit) = (bytes as f64, 0);

@@ -1,9 +1,9 @@
-//! The cost of a query, for people.
+//! Formats query statistics.
 
 use serde_json::Value;
 use std::fmt::Write;
 
-/// Every figure of the statistics object on a line of its own behind its path, sections first that are nearest to the data.
+/// One line per statistic, with its path and value. Sections closest to the data come first.
 pub fn render(stats: &Value) -> String {
     let mut rows = Vec::new();
     for section in ["ingester", "querier", "cache", "index", "summary"] {

@@ -1,4 +1,4 @@
-//! `status`: how a process is, at a glance.
+//! `status`: a health summary of a process.
 
 use super::args::{Cli, OutputMode};
 use super::client::{Client, ClientError};
@@ -8,14 +8,14 @@ use super::size::human_bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// Queries that take longer are slow: a border of the histogram of their times, and in words.
+/// The slow-query threshold, as a bucket bound of the duration histogram and as display text.
 const SLOW: [&str; 2] = ["4.096", "4 s"];
-/// An upload queue is behind when its oldest object waits longer, in seconds: an hour more than it may by default.
+/// The upload queue is behind if its oldest object is older than this, in seconds: the default maximum plus one hour.
 const QUEUE_AGE_MAX: u64 = 4500;
-/// Likewise objects that are to be merged.
+/// The same threshold for objects that wait for compaction.
 const BACKLOG_AGE_MAX: u64 = 21_600;
 
-/// A line of the answer.
+/// A line of output.
 struct Row {
     name: &'static str,
     text: String,
@@ -39,7 +39,7 @@ struct Member {
 /// The metrics of a process, by name with labels, rounded down.
 struct Metrics(Vec<(String, u64)>);
 
-/// Says how the process at the address is. 0 when nothing needs attention, else 1.
+/// Prints the status of the process. Returns 0 if nothing needs attention, else 1.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -73,7 +73,7 @@ fn readiness(client: &Client) -> Result<Row, ClientError> {
     Ok(Row { name: "state", value: json!(text), text, is_well })
 }
 
-/// Nothing where the process follows no ring.
+/// `None` if the process uses no ring.
 fn ring(client: &Client) -> Result<Option<Row>, ClientError> {
     let text = match client.text("/ring", "application/json") {
         Ok(text) => text,
@@ -107,7 +107,7 @@ impl Metrics {
         self.0.iter().find(|(found, _)| found == name).map(|(_, value)| *value)
     }
 
-    /// The sum over all series of a metric whose labels have all these parts.
+    /// Sums the series of a metric whose labels contain all of `parts`.
     fn sum(&self, name: &str, parts: &[&str]) -> u64 {
         let is_it = |found: &str| {
             found.strip_prefix(name).is_some_and(|labels| labels.starts_with('{') && parts.iter().all(|part| labels.contains(part)))
@@ -121,7 +121,7 @@ fn log(metrics: &Metrics) -> Option<Row> {
     let failures = metrics.get("skald_ingester_flush_failures_total").unwrap_or(0);
     let text = format!("{} in the log, {waiting} generations to be flushed, {failures} flushes failed", human_bytes(bytes));
     let value = json!({"bytes": bytes, "sealed_generations": waiting, "flush_failures": failures});
-    // One is being flushed, and one may wait for it.
+    // One generation being flushed and one waiting is normal.
     Some(Row { name: "log", text, value, is_well: waiting <= 2 })
 }
 
@@ -137,7 +137,7 @@ fn disk(metrics: &Metrics) -> Option<Row> {
     Some(Row { name: "disk", text, value: json!({"free": free, "is_full": is_full}), is_well: !is_full })
 }
 
-/// Only in front of a bucket.
+/// `None` unless the process uploads to a bucket.
 fn uploads(metrics: &Metrics) -> Option<Row> {
     let objects = metrics.get("skald_store_upload_queue_objects")?;
     let (bytes, age) = (metrics.get("skald_store_upload_queue_bytes")?, metrics.get("skald_store_upload_queue_oldest_seconds")?);
@@ -162,7 +162,7 @@ fn merging(metrics: &Metrics) -> Option<Row> {
     })
 }
 
-/// Since the process began.
+/// Query counts since the process started.
 fn queries(metrics: &Metrics) -> Option<Row> {
     let incomplete = metrics.get("skald_querier_incomplete_answers_total")?;
     let (all, failed) = (metrics.sum("skald_querier_queries_total", &[]), metrics.sum("skald_querier_queries_total", &["status_code=\"5"]));
@@ -195,7 +195,7 @@ skald_querier_query_seconds_count{kind=\"log\"} 8
     const RING: &str =
         r#"{"shards": [{"id": "i-0", "state": "ACTIVE", "is_alive": true}, {"id": "i-1", "state": "ACTIVE", "is_alive": false}]}"#;
 
-    /// A process whose ring has a member that is away, or none.
+    /// A process with one unreachable ring member, or with no ring.
     fn server(has_ring: bool) -> FakeServer {
         FakeServer::start(move |request: &Seen, _| match request.path.as_str() {
             "/ready" => Reply::new(200, "ready\n"),

@@ -1,4 +1,4 @@
-//! Commands that read a store directly, also while a server uses it. They take no lock and write nothing to it.
+//! Commands that read a store directly, even while a server uses it. They take no lock and never write to it.
 
 use super::args::PlaceArgs;
 use super::error::CliError;
@@ -17,7 +17,7 @@ pub struct Stored {
     pub metrics: Metrics,
 }
 
-/// Opens the store that `place` names, and gives what `look` finds in it.
+/// Opens the store at `place` and runs `look` on it.
 ///
 /// # Errors
 /// When the configuration is wrong, or the store cannot be read.

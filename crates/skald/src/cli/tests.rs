@@ -1,4 +1,4 @@
-//! Whole commands against a server of the test's own.
+//! Runs whole commands against a fake server.
 
 use super::console::{CliClock, Console};
 use super::fake_server::{FakeServer, Reply, Seen};
@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite;
 pub const NOW: i64 = 1_768_816_800_000_000_000;
 pub const HOUR: i64 = 3_600_000_000_000;
 
-/// Stands still; sleeping is noted and takes no time.
+/// A frozen clock that records sleeps and returns immediately.
 #[derive(Default, Clone)]
 struct StillClock(Arc<Mutex<Vec<Duration>>>);
 
@@ -64,7 +64,7 @@ pub fn run(address: &str, args: &[&str], stdin: &'static [u8]) -> Ran {
     run_before(false, address, args, stdin)
 }
 
-/// Runs a command for a person, who looks at a terminal, or for programs.
+/// Runs a command with or without a terminal.
 fn run_before(is_terminal: bool, address: &str, args: &[&str], stdin: &'static [u8]) -> Ran {
     let (stdout, stderr, clock) = (Sink::default(), Sink::default(), StillClock::default());
     let mut console = Console {
@@ -527,7 +527,7 @@ fn queries_are_sent_again_as_often_as_the_user_wants() {
     assert_eq!((ran.code, ran.out.as_str(), ran.slept), (0, "x\n", vec![2.0, 4.0]));
 }
 
-/// An answer with one entry, whose line and label want to steer the terminal.
+/// A response whose line and label contain terminal escape sequences.
 const STEERING: &str = r#"{"status":"success","data":{"resultType":"streams","result":[
     {"stream":{"app":"\u001b[2J"},"values":[["1768816799000000000","\u001b]0;title\u0007 \u001b[31mred\u001b[0m \u009b2J"]]}]}}"#;
 
@@ -598,7 +598,7 @@ fn a_terminal_gets_drawings_of_metrics_unless_it_asks_for_json() {
     assert_eq!((ran.out.as_str(), ran.err.lines().last()), ("", Some("nothing was found")));
 }
 
-/// Runs a command that must not ask a server.
+/// Runs a command that must not contact a server.
 fn alone(args: &[&str], stdin: &'static [u8]) -> Ran {
     run("http://127.0.0.1:1", args, stdin)
 }

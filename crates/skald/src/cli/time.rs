@@ -1,4 +1,4 @@
-//! Times and durations as people write them, and as the output shows them.
+//! Parses and formats times and durations.
 
 use super::args::{TimeArgs, Zone};
 use super::error::CliError;
@@ -9,13 +9,10 @@ use jiff::tz::TimeZone;
 use skald_model::{TimeRange, Timestamp};
 use std::time::Duration;
 
-/// Why a text is not a time or a duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TimeError {
-    /// Not a duration.
     #[error("{0:?} is not a duration such as 90s, 1h30m or 7d")]
     Duration(String),
-    /// Not a time.
     #[error("{0:?} is not a time such as 2026-01-19T10:00:00Z, 2026-01-19, 1768816800 or now-3h")]
     Time(String),
 }
@@ -28,10 +25,10 @@ pub fn zone(choice: Zone) -> TimeZone {
     }
 }
 
-/// The span that `--since`, `--from` and `--to` name.
+/// The time range given by `--since`, `--from` and `--to`.
 ///
 /// # Errors
-/// [`CliError::Time`] for what cannot be read, and a usage error when the end is before the start.
+/// [`CliError::Time`] if a value cannot be parsed, and a usage error if the end is before the start.
 pub fn range(args: &TimeArgs, now: Timestamp, zone: &TimeZone) -> Result<TimeRange, CliError> {
     let end = parse_flag("--to", args.to.as_deref(), now, zone)?.unwrap_or(now);
     let start = match parse_flag("--from", args.from.as_deref(), now, zone)? {
@@ -44,7 +41,7 @@ pub fn range(args: &TimeArgs, now: Timestamp, zone: &TimeZone) -> Result<TimeRan
     }
 }
 
-/// The time that an optional flag holds.
+/// Parses an optional time flag.
 ///
 /// # Errors
 /// [`CliError::Time`].
@@ -127,7 +124,7 @@ fn parse_epoch(text: &str) -> Option<Timestamp> {
     number.checked_mul(unit)?.checked_add(fraction).map(Timestamp)
 }
 
-/// The instant at which clocks in `zone` show `at`; in a gap or overlap of the clock's change, the usual choice.
+/// Converts local time `at` in `zone` to an instant. DST gaps and overlaps are resolved with jiff's compatible strategy.
 pub fn in_zone(at: civil::DateTime, zone: &TimeZone) -> Option<Timestamp> {
     zone.to_ambiguous_timestamp(at).compatible().ok().and_then(from_jiff)
 }
@@ -187,12 +184,12 @@ impl TimestampFormat {
     }
 }
 
-/// Shows `at` in `zone` by a format of `strftime`.
+/// Formats `at` in `zone` with a `strftime` format.
 pub fn show(at: Timestamp, zone: &TimeZone, format: &str) -> String {
     zoned(at, zone).strftime(format).to_string()
 }
 
-/// The time in front of a line on standard error.
+/// The timestamp prefix of lines on standard error.
 pub fn notice_stamp(at: Timestamp, zone: &TimeZone) -> String {
     show(at, zone, "%Y/%m/%d %H:%M:%S")
 }

@@ -41,7 +41,7 @@ pub struct VerifyArgs {
 /// Prints a line for each day and each finding. The exit code is 1 when there is a finding.
 ///
 /// # Errors
-/// See [`CliError`]. Nothing to verify is one: a mistyped tenant must not pass.
+/// See [`CliError`]. Finding nothing to verify is an error, so that a mistyped tenant does not pass.
 pub fn run(args: &VerifyArgs, org_id: &str, console: &mut Console) -> Result<u8, CliError> {
     let tenant = args.tenant.as_deref().unwrap_or(if org_id.is_empty() { "fake" } else { org_id });
     let tenant = TenantId::parse(tenant).map_err(|error| CliError::Usage(format!("--tenant: {error}")))?;
@@ -106,7 +106,7 @@ fn read_anchor(path: &Path, tenant: &TenantId) -> Result<Vec<Head>, CliError> {
     lines.map(|(line, number)| Head::try_from(line.to_owned()).map_err(|why| wrong(format!("line {number}: {why}")))).collect()
 }
 
-/// Of several heads of a day the last one counts.
+/// If a day has several heads, the last one wins.
 fn write_anchor(path: &Path, tenant: &TenantId, heads: impl Iterator<Item = Head>) -> Result<(), CliError> {
     let lines: BTreeMap<Day, String> = heads.map(|head| (head.day, format!("{head}\n"))).collect();
     let text = format!("{ANCHOR_HEADER} {tenant}\n{}", lines.into_values().collect::<String>());

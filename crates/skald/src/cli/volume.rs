@@ -9,7 +9,7 @@ use super::lookup::span;
 use super::query::{ask, seconds, show_remarks};
 use super::samples;
 
-/// Shows the bytes of a span of time.
+/// Prints the log volume of a time range, in bytes.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -17,7 +17,7 @@ pub fn instant(client: &Client, args: &VolumeArgs, cli: &Cli, console: &mut Cons
     show(client, "/loki/api/v1/index/volume", args, None, cli, console)
 }
 
-/// Shows the bytes of each step of a span of time.
+/// Prints the log volume per step, in bytes.
 ///
 /// # Errors
 /// See [`CliError`].
@@ -39,7 +39,7 @@ fn show(client: &Client, path: &str, args: &VolumeArgs, step: Option<String>, cl
     show_remarks(&answer, cli, console);
     match answer.result {
         QueryResult::Samples(samples) => samples::print(&samples, cli, console),
-        // No server answers so; nothing is lost by showing nothing.
+        // No server returns entries here, so there is nothing to print.
         QueryResult::Entries(_) => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! The cache in front of a remote store: copies, which nothing depends on.
+//! Checks the local cache of a remote store. It only holds disposable copies.
 
 use super::Report;
 use skald_block::verify_object;
@@ -18,7 +18,7 @@ pub fn check_cache(folder: &Path, prefix: &str, report: &mut Report) {
     for entry in entries {
         let (path, name) = (folder.join(&entry.name), format!("{prefix}{}", entry.name));
         match entry.is_dir {
-            // What a put that was cut short left behind.
+            // Left over from an interrupted put.
             _ if name.starts_with('~') => {}
             true => check_cache(&path, &format!("{name}/"), report),
             false => {

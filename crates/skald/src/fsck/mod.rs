@@ -1,4 +1,4 @@
-//! `skald fsck`: reads everything in a data directory and says what is not as it was written, or builds indexes and manifests anew.
+//! `skald fsck`: checks a whole data directory for corruption, or rebuilds indexes and manifests.
 
 mod cache;
 mod objects;
@@ -23,7 +23,7 @@ use wal::check_wal;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// What was read, and what of it is bad.
+/// Counts of what was checked, and the problems found.
 #[derive(Default)]
 struct Report {
     objects: usize,
@@ -36,7 +36,7 @@ struct Report {
 }
 
 impl Report {
-    /// A server makes these folders before anything else: a copy without one is not whole.
+    /// Reports a missing directory. A server creates these first, so a copy without one is incomplete.
     fn miss(&mut self, folder: &Path) {
         let folder = folder.display();
         self.bad
@@ -44,7 +44,7 @@ impl Report {
     }
 }
 
-/// Checks `args.data_dir`, or rebuilds its store. Exits with 0 when all is well, 1 when something is bad or cannot be read.
+/// Checks `args.data_dir` or rebuilds its store. Exits with 0 on success, and 1 if something is damaged or unreadable.
 pub fn run(args: &FsckArgs) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -74,7 +74,7 @@ pub fn run(args: &FsckArgs) -> ExitCode {
     }
 }
 
-/// A report that cannot be written has no reader; the exit code still tells.
+/// Prints a line. Write errors are ignored: the exit code still reports the result.
 fn say(line: &str) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
@@ -84,10 +84,10 @@ fn failed(error: &(dyn Error + 'static)) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// What is looked at: the configuration of the server that uses it, and its data directory, held.
+/// What to check: the server's configuration and its locked data directory.
 struct Target {
     config: Config,
-    /// A bucket needs none.
+    /// Not needed to check a bucket.
     data_dir: Option<DataDir>,
     disk_id: DiskId,
 }
@@ -107,7 +107,7 @@ impl Target {
         Ok(Target { config, data_dir, disk_id })
     }
 
-    /// The bucket, when that is where the objects go.
+    /// Opens the bucket, if the store is one.
     async fn bucket(&self) -> Result<Option<Store>, Failure> {
         match self.config.store_url() {
             Some(StoreUrl::S3(url)) => Ok(Some(Store::of_bucket(&url, &self.config.storage.s3, self.disk_id).await?)),
@@ -127,9 +127,9 @@ async fn check(args: &FsckArgs) -> Result<Report, Failure> {
     if target.data_dir.is_none() {
         return Ok(report);
     }
-    // In front of a bucket, what is to be uploaded.
+    // With a bucket, this is the upload queue.
     let objects = target.config.objects_dir();
-    // A folder that somebody named has to be there.
+    // An explicitly configured directory must exist.
     let is_named = matches!(target.config.store_url(), Some(StoreUrl::File(_)));
     if is_named || StdDisk.list(&objects).is_ok() {
         Store::of_files(&objects, target.disk_id, false).await?.check(&mut report).await?;

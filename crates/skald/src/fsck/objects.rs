@@ -13,23 +13,23 @@ use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Publisher, Resil
 use std::path::Path;
 use std::sync::Arc;
 
-/// Bytes of the caches: each object is looked at once.
+/// Cache size. Small, because each object is read once.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// A store that this process has to itself.
+/// A store opened for exclusive use.
 pub(super) struct Store {
     inspector: Inspector,
     held: Held,
 }
 
-/// What keeps others from it.
+/// The guard that keeps other processes out.
 enum Held {
     Lock { _lock: Box<dyn Send + Sync> },
     Bucket(Arc<Owner>),
 }
 
 impl Store {
-    /// Opens the store of local files in `root`, for reading alone unless it is to change. Manifests are put in the name of `disk_id`.
+    /// Opens the local store in `root`, read-only unless `is_to_change`. New manifests name `disk_id` as their writer.
     pub(super) async fn of_files(root: &Path, disk_id: DiskId, is_to_change: bool) -> Result<Self, Failure> {
         let disk: Arc<dyn Disk> = Arc::new(StdDisk);
         let lock = disk.lock(&root.join(LocalStore::LOCK));
@@ -61,7 +61,7 @@ impl Store {
         Ok(Store { inspector: Inspector { store, catalog, publisher, pool, clock: Arc::new(SystemClock::new()) }, held })
     }
 
-    /// Lets others use it.
+    /// Releases the store.
     pub(super) async fn close(self) {
         if let Held::Bucket(owner) = self.held
             && let Err(error) = owner.release().await
@@ -70,7 +70,7 @@ impl Store {
         }
     }
 
-    /// Reads every data object through, and compares manifests and indexes with them.
+    /// Reads every data object in full and checks manifests and indexes against them.
     pub(super) async fn check(&self, report: &mut Report) -> Result<(), Failure> {
         for meta in self.inspector.store.list("").await? {
             match meta.name.parse() {
@@ -83,7 +83,7 @@ impl Store {
                     }
                 }
                 Ok(TableFile::Index(_) | TableFile::Manifest(_)) => {}
-                // Who owns the store, and what was tried out on it.
+                // Ownership records and probe objects.
                 Err(_) if meta.name.starts_with('~') => {}
                 Err(_) => report.bad.push(format!("{}: not the name of a data object", meta.name)),
             }
@@ -95,7 +95,8 @@ impl Store {
         Ok(())
     }
 
-    /// Builds manifests and indexes of all tables anew, or of those alone of which retention removed something. A table that fails does not stop the others.
+    /// Rebuilds the manifests and indexes of all tables or, with `only_removed`, of those that retention removed data from. A failed table
+    /// does not stop the others.
     pub(super) async fn rebuild(&self, only_removed: bool, mut tell: impl FnMut(String)) -> Totals {
         let mut totals = Totals::default();
         for table in self.inspector.tables() {
@@ -121,7 +122,7 @@ impl Store {
     }
 }
 
-/// A bucket: as it is, and with retries.
+/// Connects to a bucket. Returns the plain store and one with retries.
 pub(crate) async fn connect(
     url: &S3Url,
     config: &S3Config,
@@ -150,7 +151,7 @@ pub(crate) async fn open_catalog(store: Arc<dyn ObjectStore>, metrics: &Metrics)
     Ok(Catalog::open(store, Arc::new(SystemClock::new()), sizes, of_catalog).await?)
 }
 
-/// What was rebuilt, in all.
+/// Totals of a rebuild.
 #[derive(Default)]
 pub(super) struct Totals {
     tables: usize,

@@ -20,7 +20,7 @@ fn jobs_cover_the_span_once_in_the_order_of_the_query() {
     assert_eq!(Jobs::new(TimeRange::new(range.start, range.start), "1h", true).expect("valid").len(), 0);
 }
 
-/// An entry every 97 seconds of the last five hours; of the query `fail` none.
+/// One entry every 97 seconds over the last five hours, except for the query `fail`.
 fn answer(seen: &Seen) -> Reply {
     let number = |name: &str| seen.parameter(name).parse::<i64>().expect("a number");
     let (start, end, forward) = (number("start"), number("end"), seen.parameter("direction") == "FORWARD");

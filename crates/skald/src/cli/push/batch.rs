@@ -1,4 +1,4 @@
-//! Requests of the push API: protobuf in a block of snappy.
+//! Push API requests: protobuf, compressed as a snappy block.
 
 use prost::Message;
 use skald_model::{Labels, Timestamp};
@@ -34,7 +34,7 @@ pub struct PushedTime {
     /// Whole seconds since 1970, rounded down.
     #[prost(int64, tag = "1")]
     pub seconds: i64,
-    /// The rest.
+    /// Nanoseconds within the second.
     #[prost(int32, tag = "2")]
     pub nanos: i32,
 }
@@ -47,7 +47,6 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// An empty batch for the stream `labels`.
     pub fn new(labels: &Labels) -> Self {
         Batch { stream: PushedStream { labels: labels.to_string(), entries: Vec::new() }, bytes: 0 }
     }
@@ -57,14 +56,12 @@ impl Batch {
         self.is_empty() || (self.bytes + len <= bytes_max && self.len() < lines_max)
     }
 
-    /// Adds an entry.
     pub fn add(&mut self, at: Timestamp, line: String) {
         self.bytes += line.len();
         let (seconds, nanos) = (at.0.div_euclid(1_000_000_000), at.0.rem_euclid(1_000_000_000) as i32);
         self.stream.entries.push(PushedEntry { timestamp: Some(PushedTime { seconds, nanos }), line });
     }
 
-    /// Number of entries.
     pub fn len(&self) -> usize {
         self.stream.entries.len()
     }
@@ -74,7 +71,6 @@ impl Batch {
         self.bytes
     }
 
-    /// Whether there is no entry.
     pub fn is_empty(&self) -> bool {
         self.stream.entries.is_empty()
     }
@@ -88,13 +84,13 @@ impl Batch {
 }
 
 impl PushRequest {
-    /// The body that is sent; the same for the same request.
+    /// The encoded body. The encoding is deterministic.
     pub fn body(&self) -> Vec<u8> {
         let body = snap::raw::Encoder::new().compress_vec(&self.encode_to_vec());
         body.expect("a batch is far below the 4 GiB that snappy takes")
     }
 
-    /// Whether each half has an entry.
+    /// Whether the request can be split into two non-empty halves.
     pub fn is_divisible(&self) -> bool {
         self.streams.iter().any(|stream| stream.entries.len() > 1)
     }

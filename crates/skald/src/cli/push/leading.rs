@@ -1,4 +1,4 @@
-//! The time at the beginning of a line.
+//! Parses the timestamp at the start of a line.
 
 use crate::cli::time::in_zone;
 use jiff::civil::{Date, DateTime};
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
-/// How far ahead of the clock a time without a year may be; later ones are of the year before.
+/// How far in the future a timestamp without a year may be. Later ones are assigned to the previous year.
 const AHEAD_MAX: Duration = Duration::from_secs(86_400);
 
 /// The time that `line` begins with, after an optional `[`. Known forms:
@@ -30,7 +30,7 @@ pub fn time(line: &str, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     at.filter(|at| at.0 > 0)
 }
 
-/// What has not been read of a line; a step gives what it read and the rest.
+/// The unparsed rest of a line. Each method returns the value it parsed and the new rest.
 #[derive(Clone, Copy)]
 struct Text<'a>(&'a [u8]);
 
@@ -42,12 +42,11 @@ impl<'a> Text<'a> {
         Some((value, Text(&self.0[len..])))
     }
 
-    /// The byte `byte`.
     fn byte(self, byte: u8) -> Option<Self> {
         self.0.split_first().filter(|(first, _)| **first == byte).map(|(_, rest)| Text(rest))
     }
 
-    /// One of `words`; gives its place among them.
+    /// Matches one of `words` and returns its index.
     fn word(self, words: &[&str]) -> Option<(usize, Self)> {
         let at = words.iter().position(|word| self.0.starts_with(word.as_bytes()))?;
         Some((at, Text(&self.0[words[at].len()..])))
@@ -62,7 +61,7 @@ impl<'a> Text<'a> {
         Some(([a, b, c], rest))
     }
 
-    /// A fraction of a second after `.` or `,`, in nanoseconds; further digits are dropped. Nothing reads as 0.
+    /// A fraction of a second after `.` or `,`, in nanoseconds, or 0 if there is none. Extra digits are dropped.
     fn fraction(self) -> (i64, Self) {
         let Some(digits) = self.byte(b'.').or_else(|| self.byte(b',')) else { return (0, self) };
         let len = digits.0.iter().take_while(|b| b.is_ascii_digit()).count();
@@ -73,7 +72,7 @@ impl<'a> Text<'a> {
         (nanos, Text(&digits.0[len..]))
     }
 
-    /// A zone, perhaps after a blank: `Z`, `UTC`, `GMT`, `+07:00`, `-0700`.
+    /// A time zone, after an optional space: `Z`, `UTC`, `GMT`, `+07:00`, `-0700`.
     fn offset(self) -> Option<Offset> {
         let text = self.byte(b' ').unwrap_or(self);
         if let Some((_, rest)) = text.word(&["Z", "UTC", "GMT"]) {
@@ -89,7 +88,7 @@ impl<'a> Text<'a> {
         valid.then(|| Offset::from_seconds((sign * (hours * 3600 + minutes * 60)) as i32).ok()).flatten()
     }
 
-    /// Whether no letter or digit follows, so that what was read is not a part of something else.
+    /// Whether this is a word boundary: no letter or digit follows.
     fn is_end(self) -> bool {
         !self.0.first().is_some_and(u8::is_ascii_alphanumeric)
     }
@@ -97,7 +96,7 @@ impl<'a> Text<'a> {
 
 fn civil(year: i64, month: i64, day: i64, [hour, minute, second]: [i64; 3], nanos: i64) -> Option<DateTime> {
     let date = Date::new(i16::try_from(year).ok()?, month as i8, day as i8).ok()?;
-    // A leap second is shown as 60; it is the last second again.
+    // A leap second (60) is treated as second 59.
     let time = jiff::civil::Time::new(hour as i8, minute as i8, second.min(if second == 60 { 59 } else { 99 }) as i8, nanos as i32);
     Some(date.to_datetime(time.ok()?))
 }
@@ -129,7 +128,7 @@ fn compact(text: Text<'_>, zone: &TimeZone) -> Option<Timestamp> {
     in_zone(civil(full_year(year), month, day, clock, 0)?, zone).filter(|_| rest.is_end())
 }
 
-/// Two digits of a year: 69 and above are of the last century, as POSIX has it.
+/// Expands a two-digit year as POSIX does: 69 and above are 19xx.
 fn full_year(year: i64) -> i64 {
     if year < 69 { 2000 + year } else { 1900 + year }
 }
@@ -161,7 +160,7 @@ fn syslog(text: Text<'_>, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> 
     let (nanos, rest) = rest.fraction();
     let this_year = jiff::Timestamp::from_nanosecond(now.0.into()).ok()?.to_zoned(zone.clone()).year();
     let at = |year: i64| in_zone(civil(year, month as i64 + 1, day, clock, nanos)?, zone);
-    // A leap day may lie several years back; and on the last of December the new year may have begun where the line was written.
+    // A leap day may be several years back, and on 31 December the writer's time zone may already be in the new year.
     let years = (0..=8).map(|back| i64::from(this_year) + 1 - back);
     years.filter_map(at).find(|at| *at <= now.plus(AHEAD_MAX)).filter(|_| rest.is_end())
 }

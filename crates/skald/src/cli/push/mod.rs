@@ -27,21 +27,21 @@ const READ_LEN: usize = 1 << 20;
 /// What happened to the lines that were read.
 #[derive(Debug, Default)]
 struct Tally {
-    /// Entries of batches that the server took.
+    /// Entries in accepted batches.
     sent: u64,
     /// Bytes of their lines.
     sent_bytes: u64,
-    /// Batches that the server took.
+    /// Accepted batches.
     batches: u64,
-    /// Entries of batches that the server refused, or that did not reach it.
+    /// Entries in rejected or undelivered batches.
     refused: u64,
-    /// Batches of which that is true.
+    /// Rejected or undelivered batches.
     refused_batches: u64,
     /// Lines with bytes that were replaced because they are not UTF-8.
     replaced: u64,
-    /// Lines in which no time was found, where times were to be found.
+    /// Lines without a timestamp, if timestamps are parsed.
     timeless: u64,
-    /// Lines that are longer than any server takes, and were not sent.
+    /// Lines skipped because they are too long for any server.
     too_long: u64,
     /// Files that could not be read to their end.
     unread_files: u64,
@@ -50,7 +50,7 @@ struct Tally {
 /// Sends the lines of all files, one after the other, and returns the exit code.
 ///
 /// # Errors
-/// What ends the run early: no answer from the server, or refusals that the rest would meet too.
+/// The run stops early if the server does not respond, or rejects a batch for a reason that also applies to the rest.
 pub fn run(client: &Client, args: &PushArgs, cli: &Cli, console: &mut Console) -> Result<u8, CliError> {
     let labels = labels(&args.label)?;
     let started = console.clock.monotonic();
@@ -77,7 +77,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Sends the lines of one file. A file that cannot be read is told, and no reason to leave out the next.
+    /// Sends the lines of one file. An unreadable file is reported and does not stop the run.
     fn push_file(&mut self, path: &Path, labels: Option<&Labels>, console: &mut Console) -> Result<(), CliError> {
         let is_stdin = path == Path::new("-");
         let input: Box<dyn Read + Send> = match is_stdin {
@@ -99,7 +99,7 @@ impl Run<'_> {
         }
         let may_wait = is_stdin || regular_len(path).is_none();
         loop {
-            // Whoever feeds a pipe may wait for long; what has come is not held back that time.
+            // A read from a pipe may block for a long time, so send the pending lines first.
             if may_wait && lines.reader().buffer().is_empty() {
                 self.send(&mut batch, console)?;
             }
@@ -239,7 +239,7 @@ fn default_labels(path: &Path, is_stdin: bool) -> Labels {
     Labels::from_pairs([("job", "skald-push"), ("filename", &name)]).expect("two names")
 }
 
-/// Bytes of all files, if all are files of known size.
+/// The total size, if all inputs are regular files.
 fn total_len(files: &[std::path::PathBuf]) -> Option<u64> {
     files.iter().map(|path| regular_len(path)).sum()
 }

@@ -5,22 +5,22 @@ use crate::cli::error::CliError;
 use crate::cli::progress::Progress;
 use std::time::Duration;
 
-/// How often a batch is sent again, unless the user says otherwise.
+/// Default number of retries per batch.
 const RETRIES: u32 = 10;
-/// First wait before that.
+/// Initial backoff.
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
-/// Attempts after which a batch that exceeds a limit is sent in halves: one that is larger than the limit's burst never fits.
+/// Attempts after which a rate-limited batch is split in half: a batch larger than the burst size would never be accepted.
 const SPLIT_AFTER: u32 = 2;
-/// Refusals one after the other that raise the question whether anything will be taken.
+/// Consecutive rejections after which a probe checks whether the server accepts anything.
 const REFUSALS_MAX: u32 = 5;
-/// Longest line with which that is tried, in bytes: one that no server finds too long.
+/// Maximum length of the probe's line in bytes; short enough for any server.
 const PROBE_LEN_MAX: usize = 4096;
 
-/// Sends batches and knows which failures to try again.
+/// Sends batches and decides which failures to retry.
 pub struct Sender<'a> {
     client: &'a Client,
     quiet: bool,
-    /// Whether the server ever answered. One that did may restart; one that did not is likely the wrong address.
+    /// Whether the server ever responded. If so, it may just be restarting; if not, the address is probably wrong.
     has_answered: bool,
     refusals: u32,
 }
@@ -30,25 +30,24 @@ pub struct Sender<'a> {
 enum Next {
     /// Send the same bytes again.
     Retry,
-    /// The refusal concerns these entries, the next ones may be taken.
+    /// Only these entries were rejected; the next batch may succeed.
     Skip,
     /// The next batch would fail too.
     Stop,
 }
 
 impl<'a> Sender<'a> {
-    /// A sender to the server of `client`.
     pub fn new(client: &'a Client, quiet: bool) -> Self {
         Sender { client, quiet, has_answered: false, refusals: 0 }
     }
 
-    /// Sends a request until the server took or refused it; returns whether it took it.
+    /// Sends a request until the server accepts or rejects it. Returns whether it was accepted.
     ///
-    /// A refusal may concern single entries, of which every batch may hold one, or all that this run sends. After some refusals
-    /// in a row one short line of the batch alone decides which it is; sending it twice is safe, it stays one entry.
+    /// A rejection may be caused by a bad entry, which every batch may contain, or may apply to the whole run. After several rejections in
+    /// a row, one short line of the batch is sent alone to find out which. That is safe because duplicates are dropped.
     ///
     /// # Errors
-    /// A failure that the next batch would meet too.
+    /// A failure that would also affect the next batch.
     pub fn send(&mut self, request: &PushRequest, progress: &Progress, console: &mut Console) -> Result<bool, CliError> {
         let Some(refusal) = self.deliver(request, progress, console)? else {
             self.refusals = 0;
@@ -67,7 +66,7 @@ impl<'a> Sender<'a> {
         Ok(false)
     }
 
-    /// Sends a request, the same bytes again where that may help. Returns the refusal if there is one that concerns its entries.
+    /// Sends a request, with retries if they may help. Returns the rejection if the request's entries caused one.
     fn deliver(&mut self, request: &PushRequest, progress: &Progress, console: &mut Console) -> Result<Option<ClientError>, CliError> {
         let body = request.body();
         let mut attempt = 0;

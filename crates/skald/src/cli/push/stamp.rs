@@ -7,16 +7,16 @@ use std::time::Duration;
 /// How many distinct times are remembered.
 const TIMES_MAX: usize = 4096;
 
-/// Gives each line its time.
+/// Assigns a timestamp to each line.
 pub struct Stamper {
-    /// Whether lines carry their time.
+    /// Whether to parse timestamps from the lines.
     parse: bool,
     zone: TimeZone,
-    /// Latest time that was given because a line was read then.
+    /// The last timestamp assigned from the clock.
     last_now: Timestamp,
-    /// The time that lines without one follow; none in a file that has had none so far.
+    /// The timestamp inherited by lines without one; `None` until the file has had one.
     base: Option<Timestamp>,
-    /// For each time that lines had, the next one to give.
+    /// For each parsed timestamp, the next one to assign.
     next: HashMap<Timestamp, Timestamp>,
     /// The times in `next`, oldest first.
     order: VecDeque<Timestamp>,
@@ -24,12 +24,12 @@ pub struct Stamper {
 }
 
 impl Stamper {
-    /// A stamper; `zone` is that of times in lines which name none.
+    /// `zone` applies to timestamps without a time zone.
     pub fn new(parse: bool, zone: TimeZone) -> Self {
         Stamper { parse, zone, last_now: Timestamp::MIN, base: None, next: HashMap::new(), order: VecDeque::new(), timeless: 0 }
     }
 
-    /// Begins a file that begins with `bytes`. Lines before the first time among these get that time too.
+    /// Starts a file whose first bytes are `bytes`. Lines before the first timestamp in `bytes` get that timestamp too.
     pub fn begin_file(&mut self, bytes: &[u8], now: Timestamp) {
         if self.parse {
             let lines = bytes.split(|b| *b == b'\n').filter_map(|line| std::str::from_utf8(line).ok());
@@ -50,7 +50,7 @@ impl Stamper {
         self.last_now
     }
 
-    /// Lines that should have carried a time and neither did nor followed one that does.
+    /// The number of lines that should have had a timestamp, but neither had nor inherited one.
     pub fn timeless(&self) -> u64 {
         self.timeless
     }

@@ -21,13 +21,11 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-/// Largest message that is taken.
+/// Maximum size of a received message.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
-/// An open websocket.
 pub type Socket = WebSocketStream<Box<dyn Connection>>;
 
-/// Knows how to connect.
 pub struct Connector {
     tls: Arc<ClientConfig>,
     headers: HeaderMap,
@@ -37,7 +35,7 @@ impl Connector {
     /// Checks the settings. Nothing is sent yet.
     ///
     /// # Errors
-    /// Settings that cannot be used: all are usage errors.
+    /// A usage error if a setting is invalid.
     pub fn new(args: &ConnectionArgs, headers: HeaderMap) -> Result<Self, CliError> {
         let from_environment = || args.envproxy && ureq::Proxy::try_from_env().is_some();
         if !args.proxy_url.is_empty() || from_environment() {
@@ -49,7 +47,7 @@ impl Connector {
     /// Connects to a URL that begins with `http://` or `https://`.
     ///
     /// # Errors
-    /// Why there is no websocket.
+    /// The connection or the handshake failed.
     pub async fn connect(&self, url: &str) -> Result<Socket, TailError> {
         // http is ws and https is wss.
         let url = format!("ws{}", url.strip_prefix("http").unwrap_or(url));
@@ -126,7 +124,7 @@ fn certificates(what: &'static str, file: &str) -> Result<Vec<CertificateDer<'st
     }
 }
 
-/// Takes every certificate, for `--tls-skip-verify`.
+/// Accepts any certificate, for `--tls-skip-verify`.
 #[derive(Debug)]
 struct NoVerifier(Arc<CryptoProvider>);
 

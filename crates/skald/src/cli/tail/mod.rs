@@ -28,27 +28,25 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{self, Message};
 
-/// How often a lost connection is made anew before a message comes.
+/// Maximum reconnects without receiving a message.
 const RECONNECTS_MAX: u32 = 5;
-/// First wait before that; each further one is twice as long.
+/// Initial reconnect backoff; it doubles each time.
 const WAIT_MIN: Duration = Duration::from_secs(1);
-/// Longest wait before that.
+/// Maximum reconnect backoff.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// Entries that are asked for at least after a connection was lost: those that came in between.
+/// Minimum limit after a reconnect, to fetch the entries that were missed.
 const MISSED_LIMIT: u64 = 1000;
 /// Silence after which a connection counts as lost; servers ping every second.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// How long the server may take to answer a goodbye.
+/// How long to wait for the reply to a close frame.
 const GOODBYE_WAIT: Duration = Duration::from_secs(1);
-/// Label sets of dropped entries that are named.
+/// Maximum number of label sets listed for dropped entries.
 const DROPPED_NAMED_MAX: usize = 3;
 
-/// What to follow.
 pub struct Follow<'a> {
     pub query: &'a str,
-    /// Where to begin.
     pub start: Timestamp,
-    /// Most entries to begin with.
+    /// Maximum number of past entries to start with.
     pub limit: u64,
     /// Seconds to wait for late entries.
     pub delay_for: u8,
@@ -56,7 +54,7 @@ pub struct Follow<'a> {
     pub entries: &'a EntryArgs,
 }
 
-/// Why a live tail ended, or did not begin.
+/// Why a live tail ended or failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
     /// A certificate or key cannot be used.
@@ -64,37 +62,36 @@ pub enum TailError {
     Tls {
         /// Which setting.
         what: &'static str,
-        /// What is wrong with it.
         why: String,
     },
-    /// The system gives no runtime or no signals.
+    /// The runtime or the signal handler could not be set up.
     #[error("cannot wait for the network: {0}")]
     System(#[source] io::Error),
     /// The server could not be reached.
     #[error("no answer from {host}: {source}")]
     Unreachable {
-        /// Which server.
+        /// The server's host and port.
         host: String,
         source: io::Error,
     },
-    /// The server answered, but not as a live tail.
+    /// The server rejected the upgrade request.
     #[error(transparent)]
     Refused(ClientError),
-    /// What came is no websocket.
+    /// The websocket handshake failed.
     #[error("the websocket of {host}: {source}")]
     Handshake {
-        /// Which server.
+        /// The server's host and port.
         host: String,
         source: tungstenite::Error,
     },
-    /// The server ended it.
+    /// The server closed the websocket.
     #[error("the server ended the tail: {reason} ({code})")]
     Closed {
-        /// Of the close frame.
+        /// The close frame's code.
         code: u16,
-        /// Its own words.
+        /// The close frame's reason.
         reason: String,
-        /// Before it sent anything.
+        /// Whether the server closed before sending anything.
         at_once: bool,
     },
     /// The connection broke.
@@ -103,7 +100,6 @@ pub enum TailError {
 }
 
 impl TailError {
-    /// Exit code of the process.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Tls { .. } => 2,
@@ -114,7 +110,7 @@ impl TailError {
         }
     }
 
-    /// Whether a new connection may help; `again` says that one stood before, so that the server is known to take the query.
+    /// Whether reconnecting may help. `again` means that an earlier connection worked, so the server is known to accept the query.
     fn may_pass(&self, again: bool) -> bool {
         match self {
             Self::Lost(_) => true,
@@ -147,7 +143,7 @@ pub fn follow(client: &Client, follow: &Follow<'_>, cli: &Cli, console: &mut Con
     let resume = Resume::new(follow.start);
     let mut tail = Tail { client, connector, follow, printer, console, clock: SystemClock::new(), resume, gap: None };
     let result = runtime.block_on(tail.run());
-    // A lookup of an address that still runs must not keep the process.
+    // A pending DNS lookup must not delay the exit.
     runtime.shutdown_background();
     result
 }
@@ -163,14 +159,14 @@ struct Tail<'a, 'c> {
     gap: Option<Gap>,
 }
 
-/// What may have come while there was no connection.
+/// A period without a connection, in which entries may have been missed.
 struct Gap {
     until: Timestamp,
-    /// Entries that the server still sends of it at most.
+    /// Maximum number of entries that the server will still send for the gap.
     left: u64,
 }
 
-/// The end that was asked for.
+/// The user interrupted the tail.
 struct Interrupted;
 
 impl Tail<'_, '_> {
@@ -198,7 +194,7 @@ impl Tail<'_, '_> {
         }
     }
 
-    /// One connection from its beginning to its end.
+    /// Runs one connection until it ends.
     async fn session(
         &mut self,
         again: bool,
@@ -227,7 +223,7 @@ impl Tail<'_, '_> {
                         self.show(text.as_bytes())?;
                     }
                     Some(Ok(Message::Close(frame))) => {
-                        // The answer to it; the server may be gone already.
+                        // Send the reply to the close frame; the server may already be gone.
                         let _ = socket.flush().await;
                         return closed(frame, !*received);
                     }
@@ -275,7 +271,7 @@ impl Tail<'_, '_> {
         Ok(())
     }
 
-    /// Says so when the server sent as many entries of the time without a connection as it was asked for: there may be more.
+    /// Warns if the entries from the gap reach the requested limit, because more may have been missed.
     fn note_gap(&mut self, entries: &[answer::Entry]) {
         let Some(gap) = &mut self.gap else { return };
         let inside = entries.iter().filter(|entry| entry.at < gap.until).count() as u64;
@@ -319,7 +315,7 @@ fn pairs(labels: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)
     labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))
 }
 
-/// What a close frame means. A server that goes away is expected back.
+/// Interprets a close frame. A server that is shutting down is expected to come back.
 fn closed(frame: Option<CloseFrame>, at_once: bool) -> Result<Interrupted, CliError> {
     let (code, reason) = frame.map_or((CloseCode::Abnormal, String::new()), |frame| (frame.code, frame.reason.to_string()));
     match code {

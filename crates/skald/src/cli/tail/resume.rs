@@ -1,10 +1,10 @@
-//! Where to go on after a connection was lost.
+//! Resumes a tail after a lost connection.
 
 use crate::cli::answer::Entry;
 use skald_model::{Labels, Timestamp};
 use std::collections::HashSet;
 
-/// The newest time seen, and what was seen of it: a new connection begins there, and brings these again.
+/// The newest timestamp seen and its entries. A new connection starts there and receives them again.
 pub struct Resume {
     newest: Timestamp,
     /// Entries of that time.
@@ -14,7 +14,7 @@ pub struct Resume {
 }
 
 impl Resume {
-    /// Nothing is seen yet; the first connection begins at `start`.
+    /// The first connection starts at `start`.
     pub fn new(start: Timestamp) -> Self {
         Resume { newest: start, at_newest: HashSet::new(), before: (start, HashSet::new()) }
     }
@@ -24,12 +24,12 @@ impl Resume {
         self.newest
     }
 
-    /// A connection begins.
+    /// Call this when a connection starts.
     pub fn begin(&mut self) {
         self.before = (self.newest, self.at_newest.clone());
     }
 
-    /// Notes an entry that came; false when it came already before this connection.
+    /// Records a received entry. Returns false if an earlier connection already delivered it.
     pub fn is_new(&mut self, entry: &Entry) -> bool {
         let identity = || (entry.labels.clone(), entry.line.clone());
         if entry.at == self.before.0 && self.before.1.contains(&identity()) {
