@@ -1,4 +1,5 @@
-//! How fast lines go through batcher, spool and a reader, on the real disk: `cargo run --release --example spool_throughput -- [MiB] [directory]`.
+//! Measures throughput through batcher, spool and a reader on a real disk:
+//! `cargo run --release --example spool_throughput -- [MiB] [directory]`.
 //!
 //! One source offers lines of about 200 bytes in runs of 256, one client takes every batch and acknowledges it at once. Prints bytes of lines per second, by
 //! the wall clock and by the processor time of the whole process.
@@ -20,7 +21,7 @@ use std::time::Duration;
 
 /// Lines of one offer.
 const RUN: usize = 256;
-/// Lines that differ: more than a block of snappy sees at once.
+/// Number of distinct lines: more than fit in one snappy block.
 const LINES: i64 = 20_000;
 
 struct NoLosses;
@@ -75,7 +76,7 @@ async fn measure(dir: &Path, bytes: u64, seams: &Seams) -> Result<(), Box<dyn Er
     Ok(())
 }
 
-/// Offers lines, copies of a few thousand.
+/// Offers lines, repeating a fixed set.
 async fn offer(spool: &Spool, bytes: u64, seams: &Seams) {
     let intake = spool.intake();
     let labels: LabelSet = [("app", "checkout"), ("namespace", "shop"), ("pod", "checkout-7f9c-x2x9")].into_iter().collect();
@@ -110,7 +111,7 @@ fn line(number: i64, noise: u64) -> String {
     )
 }
 
-/// Processor time of this process, in the hundredths of a second that the system counts.
+/// CPU time of this process, with the kernel's resolution of 10 ms.
 fn cpu_time() -> Result<Duration, Box<dyn Error>> {
     let text = read_stat()?;
     let after_name = text.rsplit_once(')').ok_or("no process name")?.1;

@@ -1,4 +1,4 @@
-//! The process: from the command line to running sources, their reload and their end.
+//! The process lifecycle: command line, starting sources, reload and shutdown.
 
 mod agent;
 mod batches;

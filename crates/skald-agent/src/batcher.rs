@@ -1,4 +1,4 @@
-//! Gathers what sources read into groups: all open batches and the positions that belong to them.
+//! Collects entries from sources into groups. A group is all open batches plus their positions.
 
 mod encode;
 mod open_group;
@@ -18,25 +18,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
-/// Batches of the configured size that the open group may hold, those of all tenants and the cost of their streams together.
+/// Capacity of the open group in batches of the configured size, across all tenants and including per-stream overhead.
 const OPEN_BATCHES_MAX: usize = 4;
-/// What they may cost however small batches are.
+/// Extra capacity in bytes, independent of the batch size.
 const COST_MIN: usize = 64 << 10;
-/// What a batch may have whatever is configured.
+/// Hard cap on the configured batch size.
 const BATCH_SIZE_MAX: usize = 64 << 20;
 
-/// When a batch is cut, and what it does not take.
+/// When a batch is cut, and which entries it rejects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BatchLimits {
     /// Bytes of lines and metadata of one batch: `batchsize`. A longer entry has a batch of its own.
     pub batch_size: usize,
     /// Age of the oldest entry at which all batches are cut: `batchwait`.
     pub batch_wait: Duration,
-    /// Streams of one batch; more are dropped. 0: any number.
+    /// Maximum streams per batch; entries of further streams are dropped. 0 means no limit.
     pub max_streams: usize,
-    /// Bytes of a line; 0: any length.
+    /// Maximum line size in bytes. 0 means no limit.
     pub max_line_size: usize,
-    /// Whether longer lines are cut instead of dropped.
+    /// Whether longer lines are truncated instead of dropped.
     pub truncate_lines: bool,
 }
 
@@ -51,7 +51,7 @@ impl BatchLimits {
         self.max_line_size == 0 || line.len() <= self.max_line_size
     }
 
-    /// Bytes in memory that the open batches of all tenants may have.
+    /// Memory limit for the open batches of all tenants, in bytes.
     fn cost_max(&self) -> usize {
         self.batch_size.saturating_mul(OPEN_BATCHES_MAX).saturating_add(COST_MIN)
     }
@@ -62,7 +62,7 @@ impl BatchLimits {
     }
 }
 
-/// Why a limit of the agent itself refused or changed an entry; the metrics' `reason`.
+/// Which of the agent's own limits dropped or changed an entry: the `reason` label of the metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DropReason {
     /// `max_line_size`.
@@ -81,11 +81,12 @@ impl DropReason {
     }
 }
 
-/// Is told what limits of the agent took away: `promtail_dropped_*` and `promtail_mutated_*` of every client, as no client gets it.
+/// Records data lost to the agent's own limits. No client gets it, so it counts in `promtail_dropped_*` and `promtail_mutated_*` of every
+/// client.
 pub trait Losses: Send + Sync + 'static {
-    /// Entries that are not sent. `tenant` is what the entry itself named.
+    /// Records dropped entries. `tenant` is the entry's own tenant, if it has one.
     fn dropped(&self, tenant: Option<&str>, reason: DropReason, entries: u64, bytes: u64);
-    /// Entries that were cut by so many bytes.
+    /// Records truncated entries and the bytes removed.
     fn mutated(&self, tenant: Option<&str>, reason: DropReason, entries: u64, bytes: u64);
 }
 
@@ -98,7 +99,7 @@ pub struct Batcher(Arc<Shared>);
 struct Shared {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
-    /// Wakes who writes: there is something new to wait for.
+    /// Wakes the writer to check again what is due.
     wake: Notify,
     progress: watch::Sender<Progress>,
 }
@@ -111,18 +112,18 @@ struct State {
     number: u64,
     /// Cut, and not taken yet.
     ready: VecDeque<(u64, OpenGroup)>,
-    /// Positions of what was taken last.
+    /// Positions of the group that the writer took last.
     taken: Option<(u64, Vec<PositionUpdate>)>,
-    /// Whether somebody waits for the open group to be on disk.
+    /// Whether a caller is waiting for the open group to become durable.
     asked: bool,
     blocked: bool,
 }
 
-/// What waiting sources look at.
+/// The state that waiting sources watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Progress {
     room: bool,
-    /// Groups up to this one are on disk, or with all clients.
+    /// Groups up to this one are on disk or delivered to all clients.
     durable: u64,
 }
 
@@ -143,14 +144,14 @@ impl Batcher {
         Batcher(Arc::new(Shared { clock, state: Mutex::new(state), wake: Notify::new(), progress }))
     }
 
-    /// Goes by other limits from now on, and tells somebody else what they take away.
+    /// Replaces the limits and the recorder of losses.
     pub fn set_limits(&self, limits: BatchLimits, losses: Arc<dyn Losses>) {
         let mut state = self.0.state.lock();
         (state.limits, state.losses) = (limits.bounded(), losses);
         self.0.wake.notify_one();
     }
 
-    /// Waits for a group that is due: full, old enough, or asked for. For one caller, which may stop waiting at any time.
+    /// Waits until a group is due: full, old enough or being waited for. Single consumer; cancel safe.
     pub(crate) async fn next_group(&self) -> (u64, OpenGroup) {
         let Shared { clock, wake, .. } = &*self.0;
         loop {
@@ -163,14 +164,14 @@ impl Batcher {
                 None => woken.await,
                 Some(due) => {
                     let timer = clock.sleep(due.saturating_sub(clock.monotonic()));
-                    // Whichever it was, it is looked at again.
+                    // Check again, whichever fired.
                     let (Either::Left(_) | Either::Right(_)) = select(woken, timer).await;
                 }
             }
         }
     }
 
-    /// A group that is due now, or when the open one will be.
+    /// Takes a group that is due, or else returns when the open one will be.
     fn take_due(&self) -> Result<(u64, OpenGroup), Option<Duration>> {
         let mut state = self.0.state.lock();
         if state.ready.is_empty() {
@@ -189,20 +190,20 @@ impl Batcher {
         Ok((number, group))
     }
 
-    /// Says that no offer is taken while the spool is full.
+    /// Blocks or unblocks offers. They are blocked while the spool is full.
     pub(crate) fn set_blocked(&self, blocked: bool) {
         let mut state = self.0.state.lock();
         state.blocked = blocked;
         self.show_room(&state);
     }
 
-    /// Says that the group `number` and all before are on disk, or with all clients.
+    /// Marks all groups up to `number` as on disk or delivered to all clients.
     pub(crate) fn set_durable(&self, number: u64) {
         self.0.state.lock().taken.take_if(|(taken, _)| *taken <= number);
         self.0.progress.send_modify(|progress| progress.durable = progress.durable.max(number));
     }
 
-    /// Cuts what is open, and waits until it is on disk or with all clients.
+    /// Cuts the open group and waits until it is on disk or delivered to all clients.
     pub async fn flush(&self) {
         let ticket = self.0.state.lock().ticket();
         self.durable(ticket).await;
@@ -215,7 +216,7 @@ impl Batcher {
         state.taken.iter().cloned().chain(cut).chain([(state.number, state.open.positions())]).collect()
     }
 
-    /// Notes that what is offered from now on goes by the acknowledged positions: the sources begin again from them.
+    /// Marks the point at which the sources restart from the acknowledged positions.
     pub(crate) fn set_resumes(&self) {
         let mut state = self.0.state.lock();
         if !state.open.is_empty() {
@@ -226,7 +227,7 @@ impl Batcher {
         state.open.resumes = true;
     }
 
-    /// How long the oldest entry waits that is not in a group being written.
+    /// Age of the oldest entry that is not yet being written.
     pub(crate) fn oldest_wait(&self) -> Option<Duration> {
         let state = self.0.state.lock();
         let begun = state.ready.front().and_then(|(_, group)| group.begun).or(state.open.begun)?;
@@ -239,7 +240,7 @@ impl Batcher {
     }
 
     fn wait_for(&self, what: impl Fn(&Progress) -> bool + Send + Sync + 'static) -> BoxFuture<'static, ()> {
-        // The shared part is held, so that the sender outlives the wait.
+        // Keep the shared state alive, so that the sender outlives the wait.
         let (shared, mut progress) = (self.0.clone(), self.0.progress.subscribe());
         async move {
             let seen = progress.wait_for(|progress| what(progress)).await.is_ok();
@@ -257,7 +258,7 @@ impl State {
         self.asked = false;
     }
 
-    /// Stands for all that was offered so far.
+    /// A ticket that covers everything offered so far.
     fn ticket(&self) -> Ticket {
         Ticket(if self.open.is_empty() { self.number - 1 } else { self.number })
     }

@@ -1,7 +1,7 @@
-//! What an agent is told: promtail's YAML and command line, and a few settings of ours.
+//! Agent configuration: promtail's YAML and flags, plus a few settings of our own.
 //!
-//! [`Flags::parse`] reads the command line, [`load`] the file that it names. A block or key without a value has its default, an unknown key is refused
-//! with its place, and what this build cannot do is refused by name. Of what can be understood, every problem is told at once.
+//! [`Flags::parse`] parses the command line, and [`load`] reads the configuration file. An empty block or key gets its default. An unknown
+//! key is rejected with its position, and an unsupported feature by name. All problems in a file that parses are reported together.
 
 mod blocks;
 mod clients;

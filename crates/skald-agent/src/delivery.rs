@@ -1,11 +1,11 @@
-//! From the spool to the servers.
+//! Sends spooled batches to the servers.
 //!
-//! Each client takes the spool's batches by itself, at its own pace, and says which are settled. It has a lane for each tenant, with one request in flight,
-//! so that the entries of a stream keep their order and a tenant that must wait holds up no other. A batch that is not taken is tried again until it is:
-//! no status but 400, 413 and 422 is a word about the entries themselves. Of those that are refused only the refused entries are left out: see `search.rs`.
+//! Each client reads the spool at its own pace and acknowledges the batches it is done with. It has one lane per tenant with one request in
+//! flight, so a stream's entries stay in order and a throttled tenant does not block the others. A failed batch is retried until it is
+//! accepted. Only statuses 400, 413 and 422 blame the entries themselves, and then only the rejected entries are dropped: see `search.rs`.
 //!
-//! What waits is a reference of some bytes: entries are read from the spool when it is their turn, and again after a wait. So a server may be away for as
-//! long as the spool has room.
+//! A waiting batch is only a small reference: its entries are read from the spool when it is sent, and again after a backoff. So a server
+//! can be down for as long as the spool has room.
 
 mod backoff;
 mod batch;
@@ -48,7 +48,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Makes the client of one item of `clients`, whose settings have no [`ClientConfig::problems`]. Connects nowhere yet.
+    /// Creates the client for an item of `clients`, which must have no [`ClientConfig::problems`]. Does not connect yet.
     ///
     /// # Errors
     /// Certificates cannot be read or used.
@@ -69,30 +69,29 @@ pub struct ClientError {
 }
 
 impl ClientError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
 }
 
-/// The clients that run.
+/// The running clients.
 pub struct Delivery {
     stop: watch::Sender<bool>,
     ends: Vec<oneshot::Receiver<()>>,
 }
 
 impl Delivery {
-    /// Starts to send what each client's source gives.
+    /// Starts sending the batches from each client's source.
     pub fn start(clients: Vec<(Client, Box<dyn BatchSource>)>, seams: &Seams, metrics: &Arc<DeliveryMetrics>) -> Self {
         let (stop, stopped) = watch::channel(false);
         let ends = clients.into_iter().map(|(client, source)| start(client, source, seams, metrics, stopped.clone())).collect();
         Delivery { stop, ends }
     }
 
-    /// Begins no further request and lets those on their way finish, each within its timeout. What is not settled then stays with the sources: who wants
-    /// all to be sent waits for that first.
+    /// Starts no new requests and lets those in flight finish or time out. Unacknowledged batches stay with their sources, so to send
+    /// everything, wait for them to drain first.
     pub async fn stop(self) {
-        // Nobody listens when every source has ended.
+        // There is no receiver if every source has ended.
         let _ = self.stop.send(true);
         join_all(self.ends).await;
     }
@@ -118,7 +117,7 @@ fn start(
     end
 }
 
-/// Host and port as they stand in the address: the label of metrics.
+/// The URL's host and port, used as a metric label.
 pub(crate) fn host_of(config: &ClientConfig) -> String {
     let Ok(url) = Url::parse(&config.url.0) else { return String::new() };
     let host = url.host_str().unwrap_or_default();

@@ -1,7 +1,7 @@
-//! From what discovery finds to the targets that are read.
+//! Turns discovery results into targets to read.
 //!
-//! A task for each discovery puts groups of labels into the [`TargetTable`] of its scrape config, which relabels them, sorts out what is not to be read and says
-//! why. Who reads the targets is woken after each change and takes the table as it is then.
+//! One task per discovery puts target groups into its scrape config's [`TargetTable`], which relabels them and records why any target is
+//! dropped. After each change, the reader is woken and takes the current table.
 
 mod targets;
 
@@ -16,13 +16,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// The discoveries of one scrape config at work. They end when this is dropped.
+/// The running discoveries of one scrape config. Dropping this stops them.
 pub struct Discovering {
     _stop: watch::Sender<()>,
     synced: Synced,
 }
 
-/// Tells when all discoveries of a scrape config have found what was there when they began.
+/// Signals that all discoveries of a scrape config have finished their initial listing.
 #[derive(Clone)]
 pub struct Synced {
     count: watch::Receiver<usize>,
@@ -30,7 +30,7 @@ pub struct Synced {
 }
 
 impl Synced {
-    /// Completes then, or when they have ended.
+    /// Waits until the discoveries have synced or ended.
     pub async fn told(mut self) {
         let _ = self.count.wait_for(|count| *count >= self.of).await;
     }
@@ -54,13 +54,12 @@ impl Discovering {
         Discovering { _stop: stop, synced }
     }
 
-    /// Tells when all was found.
     pub fn synced(&self) -> Synced {
         self.synced.clone()
     }
 }
 
-/// Takes in what one discovery tells.
+/// Applies the updates of one discovery.
 struct Follower {
     number: usize,
     table: Arc<Mutex<TargetTable>>,
@@ -71,7 +70,7 @@ struct Follower {
 impl Follower {
     async fn run(self, mut discovery: Box<dyn Discovery>, mut stopped: watch::Receiver<()>) {
         loop {
-            // The sender says nothing: its end is the word.
+            // Nothing is ever sent: dropping the sender is the stop signal.
             match select(pin!(discovery.next()), pin!(stopped.changed())).await {
                 Either::Left((update, _)) => self.take(update),
                 Either::Right(_) => return,

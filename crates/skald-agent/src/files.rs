@@ -1,6 +1,6 @@
-//! Files as a source: what the tailer reads, through the stages of its scrape config, into the intake.
+//! The file source: passes lines from the tailer through their scrape config's stages to the intake.
 //!
-//! One thread reads all files of the process. It outlives a reload: files stay open, and those whose stages have not changed do not notice.
+//! One thread reads all files of the process. It survives a reload: files stay open, and those whose stages are unchanged are not affected.
 
 mod lines;
 mod source;
@@ -23,17 +23,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tracing::{debug, warn};
 
-/// Longest that a request waits for a look at the files.
+/// How long a request waits for a fresh snapshot of the files.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest sleep of the thread.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
-/// What is done to the lines of the files of one scrape config.
+/// How one scrape config processes the lines of its files.
 pub struct FileJob {
     pub name: String,
     /// Its stages.
     pub pipeline: Pipeline,
-    /// The same, as they were written.
+    /// The stages as configured.
     pub stages: Vec<StageConfig>,
     pub table: Arc<Mutex<TargetTable>>,
 }
@@ -49,13 +49,13 @@ struct Shared {
     last_view: Arc<Mutex<Arc<View>>>,
 }
 
-/// What the thread is asked for.
+/// Pending requests to the thread.
 #[derive(Default)]
 struct Orders {
     jobs: Option<(Vec<Arc<FileJob>>, oneshot::Sender<()>)>,
     targets: bool,
     views: Vec<oneshot::Sender<Arc<View>>>,
-    /// Asked to stop, and who waits for that.
+    /// Set once a stop is requested; holds the waiters.
     stop: Option<Vec<oneshot::Sender<()>>>,
 }
 
@@ -70,20 +70,21 @@ impl FileReader {
         FileReader(shared)
     }
 
-    /// Replaces the scrape configs. Completes when the thread knows: a file whose target is another now goes over to it once that has found it, within a second.
+    /// Replaces the scrape configs and waits until the thread has them. A file whose target changed moves to the new target once that finds
+    /// it, within a second.
     pub async fn set_jobs(&self, jobs: Vec<Arc<FileJob>>) {
         let (send, receive) = oneshot::channel();
         self.order(|orders| orders.jobs = Some((jobs, send)));
-        // The thread is gone, and reads nothing more.
+        // An error means that the thread has already exited.
         let _ = receive.await;
     }
 
-    /// Targets of a scrape config have changed.
+    /// Notifies the thread that a scrape config's targets changed.
     pub fn targets_changed(&self) {
         self.order(|orders| orders.targets = true);
     }
 
-    /// A look at the files as they are now, or as they were when the thread last had time.
+    /// A fresh snapshot of the files, or the last one if the thread is busy.
     pub async fn view(&self) -> Arc<View> {
         let (send, receive) = oneshot::channel();
         self.order(|orders| orders.views.push(send));
@@ -93,16 +94,16 @@ impl FileReader {
         }
     }
 
-    /// The last look that was taken.
+    /// The last snapshot.
     pub fn last_view(&self) -> Arc<View> {
         Arc::clone(&self.0.last_view.lock())
     }
 
-    /// Reads no more. What was read is offered; what the stages hold is read again by the next process.
+    /// Stops reading and offers what was read. Lines still held by stages are read again after a restart.
     pub async fn stop(&self) {
         let (send, receive) = oneshot::channel();
         self.order(|orders| orders.stop.get_or_insert_default().push(send));
-        // The thread is gone: it has stopped.
+        // An error means that the thread has already exited.
         let _ = receive.await;
     }
 
@@ -135,11 +136,11 @@ impl Room {
     }
 }
 
-/// All that the thread works with.
+/// The reader thread's state.
 struct Thread {
     tailer: Tailer,
     lines: FileLines,
-    /// `None` until it is told what to read.
+    /// `None` until the first jobs arrive.
     jobs: Option<Vec<Arc<FileJob>>>,
     clock: Arc<dyn Clock>,
     room: Room,
@@ -157,7 +158,7 @@ impl Thread {
             let (jobs, taken) = orders.jobs.unzip();
             self.follow(jobs, orders.targets);
             if let Some(taken) = taken {
-                // Whoever waits may have gone.
+                // The caller may have stopped waiting.
                 let _ = taken.send(());
             }
             let now = Now { wall: self.clock.now(), monotonic: self.clock.monotonic() };
@@ -178,7 +179,7 @@ impl Thread {
         }
     }
 
-    /// How long there is nothing to do; `None` when there is.
+    /// How long to sleep; `None` if there is work to do.
     fn pause(&self, next: Next) -> Option<Duration> {
         let Next::At(at) = next else { return None };
         let at = self.lines.next_deadline().map_or(at, |deadline| at.min(deadline));
@@ -188,7 +189,7 @@ impl Thread {
     fn follow(&mut self, jobs: Option<Vec<Arc<FileJob>>>, targets: bool) {
         let changed = targets || jobs.is_some();
         self.jobs = jobs.or(self.jobs.take());
-        // Targets that come before the jobs are seen with them.
+        // Targets that arrive before the jobs are picked up with the jobs.
         let Some(jobs) = self.jobs.as_ref().filter(|_| changed) else { return };
         let mut files: Vec<FileTarget> = Vec::new();
         let mut known = Vec::new();
@@ -207,7 +208,7 @@ impl Thread {
         let view = Arc::new(View { files: self.tailer.files(), stats: self.tailer.stats() });
         *self.shared.last_view.lock() = Arc::clone(&view);
         for send in waiting {
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             let _ = send.send(Arc::clone(&view));
         }
     }

@@ -1,4 +1,4 @@
-//! What the agent shows of itself over HTTP: targets, configuration, metrics, readiness, and `/reload`.
+//! The agent's HTTP endpoints: targets, configuration, metrics, readiness and `/reload`.
 
 mod pages;
 mod server;
@@ -15,28 +15,26 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
 use std::sync::Arc;
 
-/// What the routes show and do.
+/// The operations behind the routes.
 #[async_trait]
 pub trait Operations: Send + Sync + 'static {
-    /// The configuration in force as YAML, without secrets.
+    /// The active configuration as YAML, without secrets.
     fn config(&self) -> String;
-    /// All sources.
     async fn sources(&self) -> Vec<SourceStatus>;
     /// All metrics as OpenMetrics text.
     async fn metrics(&self) -> String;
-    /// Whether `/ready` asks for a source that works.
+    /// Whether `/ready` requires a working source.
     fn needs_target(&self) -> bool;
-    /// Reads the configuration anew.
+    /// Reloads the configuration.
     ///
     /// # Errors
-    /// Why the old one goes on.
+    /// Why the reload failed. The old configuration stays active.
     async fn reload(&self) -> Result<(), String>;
 }
 
-/// Which routes there are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteOptions {
-    /// Stands in front of every path; empty or begins with `/`.
+    /// The prefix of every path; empty or starting with `/`.
     pub prefix: String,
     /// Whether `/metrics` is served.
     pub metrics: bool,
@@ -46,7 +44,6 @@ pub struct RouteOptions {
 
 type Shown = State<Arc<dyn Operations>>;
 
-/// The routes of an agent.
 pub fn routes(operations: Arc<dyn Operations>, options: &RouteOptions) -> Router {
     let targets_path = format!("{}/targets", options.prefix);
     let mut router = Router::new()

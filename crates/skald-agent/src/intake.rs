@@ -1,4 +1,4 @@
-//! Where sources hand over what they read.
+//! The interface through which sources hand over entries.
 
 use futures::future::BoxFuture;
 use skald_pipeline::Entry;
@@ -18,20 +18,21 @@ pub trait Intake: Send + Sync + 'static {
     /// Completes when an offer that was refused may succeed.
     fn room(&self) -> BoxFuture<'static, ()>;
 
-    /// Completes when what this ticket stands for is on disk: from then on a restart does not lose it. Asks for a cut soon, so that nobody waits for `batchwait`.
+    /// Completes when the ticket's entries are on disk and would survive a restart. Requests an early cut, so the caller does not wait for
+    /// `batchwait`.
     fn durable(&self, ticket: Ticket) -> BoxFuture<'static, ()>;
 }
 
-/// The group that took an offer; ascends.
+/// The number of the group that took an offer. Numbers ascend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// Too much is waiting already.
+/// The intake is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too much is waiting to be sent")]
 pub struct NoRoom;
 
-/// How far a source has been read, in entries that were offered together with it or before.
+/// How far a source has been read. All entries before the position are in the same offer or an earlier one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PositionUpdate {
     File(FilePosition),
@@ -41,7 +42,7 @@ pub enum PositionUpdate {
     Cursor {
         /// What follows `cursor-`.
         key: String,
-        /// Opaque to all but the source. The positions file shows what stands before the first line break, the file beside it all.
+        /// Opaque except to the source. The positions file stores the first line, and the sidecar the whole value.
         value: String,
     },
 }

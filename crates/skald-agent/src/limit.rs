@@ -1,4 +1,4 @@
-//! The rate of lines of the whole process, as `limits_config` bounds it.
+//! The process-wide line rate limit from `limits_config`.
 
 use crate::intake::{Intake, NoRoom, PositionUpdate, Ticket};
 use futures::FutureExt;
@@ -9,28 +9,28 @@ use skald_pipeline::{Counter, Entry};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Lets so many entries through to an intake; what comes faster is dropped, or waits.
+/// A rate limiter in front of an intake. Excess entries are dropped or delayed.
 pub struct Limited {
     intake: Arc<dyn Intake>,
     clock: Arc<dyn Clock>,
     /// `None` lets everything through.
     bucket: Mutex<Option<Bucket>>,
-    /// Counts what is dropped.
+    /// Counts dropped entries.
     dropped: Counter,
 }
 
-/// How much is let through.
+/// A rate limit.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Rate {
-    /// Entries a second.
+    /// Entries per second.
     pub per_second: f64,
     /// Entries that may come at once.
     pub burst: u64,
-    /// Whether what comes faster is dropped; else sources wait.
+    /// Whether excess entries are dropped. Otherwise sources wait.
     pub drop: bool,
 }
 
-/// Tokens, of which each entry takes one.
+/// A token bucket with one token per entry.
 #[derive(Debug)]
 struct Bucket {
     rate: Rate,
@@ -39,12 +39,12 @@ struct Bucket {
 }
 
 impl Limited {
-    /// In front of `intake`, without a limit; `dropped` counts what one will drop.
+    /// Wraps `intake`, initially without a limit. `dropped` counts the entries that a limit drops.
     pub fn new(intake: Arc<dyn Intake>, clock: Arc<dyn Clock>, dropped: Counter) -> Self {
         Limited { intake, clock, bucket: Mutex::new(None), dropped }
     }
 
-    /// Goes by another limit from now on, `None` for none.
+    /// Replaces the limit. `None` removes it.
     pub fn set_rate(&self, rate: Option<Rate>) {
         let filled = self.clock.monotonic();
         *self.bucket.lock() = rate.map(|rate| Bucket { rate, tokens: rate.burst as f64, filled });
@@ -58,7 +58,7 @@ impl Intake for Limited {
         bucket.fill(self.clock.monotonic());
         let offered = entries.len();
         if !bucket.rate.drop {
-            // One offer may take more than there is; the next one then waits longer.
+            // An offer may overdraw the bucket; the next one then waits longer.
             if offered > 0 && bucket.tokens < 1.0 {
                 return Err(NoRoom);
             }
@@ -109,7 +109,7 @@ impl Bucket {
     /// How long until there is a token.
     fn until_one(&mut self, now: Duration) -> Duration {
         self.fill(now);
-        // Much of a year is for ever, and a rate that is next to nothing must not overflow.
+        // Cap the wait at a few months, so that a tiny rate cannot overflow the duration.
         Duration::from_secs_f64(((1.0 - self.tokens) / self.rate.per_second).clamp(0.0, 1e7))
     }
 }

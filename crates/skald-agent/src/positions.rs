@@ -1,4 +1,4 @@
-//! How far each source has been delivered: `positions.yaml` in promtail's form, and a file beside it that knows more.
+//! How far each source has been delivered: `positions.yaml` in promtail's format, plus a sidecar file with more detail.
 
 mod fold;
 mod plain;
@@ -23,11 +23,10 @@ pub(crate) use store::{Loaded, PositionsStore};
 pub struct PositionsConfig {
     /// The file in promtail's form. Its directory must be writable: the file is replaced, not written to.
     pub filename: PathBuf,
-    /// How often both files are written when something has moved.
+    /// How often both files are written if a position has changed.
     pub sync_period: Duration,
-    /// Whether a file that cannot be understood counts as empty instead of as an error.
+    /// Whether an invalid file counts as empty instead of as an error.
     pub ignore_invalid_yaml: bool,
-    /// Whether nothing is written.
     pub read_only: bool,
 }
 
@@ -43,7 +42,7 @@ impl Default for PositionsConfig {
 }
 
 impl PositionsConfig {
-    /// The file beside it.
+    /// The path of the sidecar file.
     pub fn sidecar(&self) -> PathBuf {
         with_suffix(&self.filename, ".skald")
     }
@@ -58,16 +57,16 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 /// Where sources begin.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StartPositions {
-    /// Files that are known by more than their path.
+    /// Files with a recorded identity, not just a path.
     pub known: Vec<FilePosition>,
-    /// Offsets (of compressed files: lines) of files that are known by their path alone, as promtail leaves them.
+    /// Offsets of files known only by path, as promtail records them. For compressed files, these are line counts.
     pub plain: HashMap<PathBuf, u64>,
     /// Positions of other sources under their whole keys: `cursor-<key>`, or promtail's older `journal-<job>`.
     pub cursors: BTreeMap<String, String>,
 }
 
 impl StartPositions {
-    /// What the files say, with nothing of a spool: for a dry run.
+    /// Reads the positions files and ignores the spool, for a dry run.
     ///
     /// # Errors
     /// See [`PositionsError`].
@@ -95,32 +94,28 @@ pub enum PositionsError {
     /// The disk failed.
     #[error("{operation} '{}'", path.display())]
     Io {
-        /// What was tried.
         operation: &'static str,
-        /// The file.
         path: PathBuf,
         #[source]
         source: io::Error,
     },
-    /// The positions file is not what it should be.
+    /// The positions file is malformed.
     #[error("positions file '{}' is invalid: {reason}", path.display())]
     Invalid {
-        /// The file.
+        /// The file that was read.
         path: PathBuf,
-        /// What is wrong.
         reason: String,
     },
     /// A later release wrote the state.
     #[error("'{}' has version {version}, which this release does not know", path.display())]
     Newer {
-        /// The file.
+        /// The file that was read.
         path: PathBuf,
         version: u32,
     },
 }
 
 impl PositionsError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Io { .. } => ErrorKind::Unavailable,

@@ -1,4 +1,4 @@
-//! From an entry as a source has it to the intake: relabeling, stages, waiting for room.
+//! Passes a source's entries to the intake: relabeling, stages and backpressure.
 
 use crate::intake::{Intake, NoRoom, PositionUpdate, Ticket};
 use skald_model::Timestamp;
@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Label that names the tenant of an entry; the only one with two underscores that stays.
+/// Sets the tenant. The only `__` label that is kept.
 pub(crate) const TENANT_LABEL: &str = "__tenant_id__";
 /// Most cursors that wait for held entries. Beyond that positions move in larger steps.
 const CURSORS_MAX: usize = 1024;
@@ -27,7 +27,7 @@ pub struct SinkParts {
 }
 
 impl SinkParts {
-    /// The labels that an entry has behind `relabel_configs`, `None` when these drop it.
+    /// Applies `relabel_configs`. Returns `None` if they drop the entry.
     pub fn labels_of(&self, labels: LabelSet) -> Option<LabelSet> {
         relabeled(&self.relabel, labels)
     }
@@ -41,11 +41,10 @@ fn relabeled(rules: &Relabel, mut labels: LabelSet) -> Option<LabelSet> {
     Some(labels)
 }
 
-/// One per connection, container, journal: relabels each entry, drops its `__*` labels (`__tenant_id__` stays), runs the stages, offers, waits
-/// for room, pauses as told.
+/// One per connection, container or journal. Relabels each entry, drops its `__*` labels except `__tenant_id__`, runs the stages and offers
+/// the result. Waits when the intake is full or a stage requests a pause.
 ///
-/// Entries that have passed the stages wait inside until the intake has taken them. So a caller may stop waiting for any call: what was handed
-/// over goes with the next one.
+/// The stages' output is buffered until the intake accepts it, so every call is cancel safe: the next call offers what is left.
 pub struct EntrySink {
     relabel: Arc<Relabel>,
     intake: Arc<dyn Intake>,
@@ -53,14 +52,13 @@ pub struct EntrySink {
     instance: Instance,
     next: Mark,
     cursors: Cursors,
-    /// What has passed the stages and is not offered yet.
+    /// Output of the stages that is not yet offered.
     outbox: Vec<Entry>,
-    /// Until when a stage wants the source to be silent, by the monotonic clock.
+    /// The end of a pause requested by a stage, on the monotonic clock.
     paused_until: Duration,
 }
 
 impl EntrySink {
-    /// The sink of a new source.
     pub fn new(parts: &SinkParts) -> Self {
         EntrySink {
             relabel: Arc::clone(&parts.relabel),
@@ -74,10 +72,10 @@ impl EntrySink {
         }
     }
 
-    /// Hands an entry over and waits until the intake has taken what came out, and as long as a stage wants the source to pause.
+    /// Processes an entry, then waits until the intake has accepted the output and any pause requested by a stage is over.
     ///
-    /// `cursor` = (key, value) of the position after this entry; it is offered once nothing before it is held by a stage. The answer is the group
-    /// that took what came out, `None` when nothing did.
+    /// `cursor` is the key and value of the position after this entry. It is offered once no stage holds an earlier entry. Returns the
+    /// ticket for the output, or `None` if there was none.
     pub async fn push(
         &mut self,
         labels: LabelSet,
@@ -93,10 +91,10 @@ impl EntrySink {
         ticket
     }
 
-    /// Like [`EntrySink::push`] for a source that can neither wait nor pause. `None` also when the entry waits inside for room.
+    /// Like [`EntrySink::push`], for a source that cannot wait. Also returns `None` if the entry is buffered because the intake is full.
     ///
     /// # Errors
-    /// [`NoRoom`] when earlier entries still wait, or a stage wants a pause: this one was not looked at.
+    /// [`NoRoom`] if earlier entries are still buffered or a stage requested a pause. The entry was not processed.
     pub fn try_push(
         &mut self,
         labels: LabelSet,
@@ -114,7 +112,7 @@ impl EntrySink {
         Ok(self.offer().unwrap_or_default().or(earlier))
     }
 
-    /// The labels that an entry has behind `relabel_configs`, `None` when these drop it.
+    /// Applies `relabel_configs`. Returns `None` if they drop the entry.
     pub fn relabel(&self, labels: LabelSet) -> Option<LabelSet> {
         relabeled(&self.relabel, labels)
     }
@@ -135,19 +133,19 @@ impl EntrySink {
         self.cursors.release(self.instance.oldest_held());
     }
 
-    /// Lets go of what stages have held for too long; to be called at [`EntrySink::next_deadline`].
+    /// Releases held entries whose deadline has passed. Call it at [`EntrySink::next_deadline`].
     pub async fn tick(&mut self) -> Option<Ticket> {
         let now = self.now();
         self.instance.tick(now, &mut self.outbox);
         self.settle().await
     }
 
-    /// When a stage wants to be asked again, by the monotonic clock.
+    /// When a stage needs the next tick, on the monotonic clock.
     pub fn next_deadline(&self) -> Option<Duration> {
         self.instance.next_deadline()
     }
 
-    /// Waits until a stage has held something for long enough, and lets go of it; for ever where none holds anything. A caller may stop waiting.
+    /// Waits for the next deadline and releases the entries that are due. Never completes if there is no deadline. Cancel safe.
     pub async fn tick_when_due(&mut self) {
         match self.next_deadline() {
             Some(deadline) => {
@@ -158,15 +156,14 @@ impl EntrySink {
         }
     }
 
-    /// Lets go of all that stages hold: the source has ended.
+    /// Flushes the stages when the source ends.
     pub async fn flush(&mut self) -> Option<Ticket> {
         let now = self.now();
         self.instance.flush(now, &mut self.outbox);
         self.settle().await
     }
 
-    /// Ends a sink whose entries somebody else offers: what came out of the stages, with all that they held, and for how long one wants the source
-    /// to pause.
+    /// Flushes the stages and returns their output for the caller to offer, along with any pause they requested.
     pub fn into_entries(mut self) -> (Vec<Entry>, Duration) {
         let now = self.now();
         self.instance.flush(now, &mut self.outbox);
@@ -184,7 +181,7 @@ impl EntrySink {
         }
     }
 
-    /// Waits until no stage wants the source to pause.
+    /// Waits out any pause requested by a stage.
     pub async fn rest(&mut self) {
         let pause = self.paused_until.saturating_sub(self.clock.monotonic());
         if !pause.is_zero() {
@@ -209,7 +206,7 @@ impl EntrySink {
 /// Bytes of lines that are offered together.
 const OFFER_BYTES: usize = 1 << 20;
 
-/// Offers entries in pieces, in their order, and waits for room for each. The answer is the group that took the last.
+/// Offers entries in order, in chunks, waiting for room for each. Returns the last chunk's ticket.
 pub async fn offer_all(intake: &dyn Intake, entries: Vec<Entry>) -> Option<Ticket> {
     let (mut entries, mut ticket) = (entries.into_iter().peekable(), None);
     while entries.peek().is_some() {
@@ -230,11 +227,11 @@ pub async fn offer_all(intake: &dyn Intake, entries: Vec<Entry>) -> Option<Ticke
     ticket
 }
 
-/// Positions of the source that stages may still hold entries before.
+/// Source positions that wait for stages to release earlier entries.
 #[derive(Debug, Default)]
 struct Cursors {
     pending: VecDeque<(Mark, PositionUpdate)>,
-    /// The newest that nothing is held before.
+    /// The newest position with no held entry before it.
     ready: Option<PositionUpdate>,
 }
 

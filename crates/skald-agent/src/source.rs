@@ -1,9 +1,9 @@
-//! What a running source shows of itself.
+//! The interface and status of a running source.
 
 use futures::future::BoxFuture;
 use skald_pipeline::LabelSet;
 
-/// A source of lines that runs: all file targets of a scrape config, a listener, a follower.
+/// A running source of lines: a scrape config's file targets, a listener or a follower.
 pub trait Source: Send + Sync + 'static {
     /// What it reads, for `/targets`, `/service-discovery` and `/ready`.
     fn status(&self) -> SourceStatus;
@@ -11,7 +11,6 @@ pub trait Source: Send + Sync + 'static {
     fn stop(&self) -> BoxFuture<'static, ()>;
 }
 
-/// A look at a source.
 #[derive(Debug, Clone, Default)]
 pub struct SourceStatus {
     /// `job_name` of its scrape config.
@@ -20,9 +19,9 @@ pub struct SourceStatus {
     pub kind: &'static str,
     /// Whether it counts as ready by the rules of `/ready`.
     pub ready: bool,
-    /// What is being read.
+    /// Targets being read.
     pub active: Vec<TargetStatus>,
-    /// What was found and is not read, with the reason; at most 100.
+    /// Up to 100 dropped targets, with reasons.
     pub dropped: Vec<TargetStatus>,
 }
 

@@ -16,12 +16,12 @@ use skald_model::Timestamp;
 use skald_pipeline::LabelSet;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-/// Gives each entry that has no time of its own one that no other has, so that equal lines of one stream stay as many as they were.
+/// Assigns unique timestamps to entries without one, so that identical lines in a stream are not deduplicated.
 #[derive(Debug, Default)]
 pub(crate) struct Stamps(AtomicI64);
 
 impl Stamps {
-    /// `now`, or the first nanosecond behind the last stamp.
+    /// `now`, or one nanosecond after the last timestamp if that is later.
     pub(crate) fn next(&self, now: Timestamp) -> Timestamp {
         let after = |last: i64| Some(now.0.max(last.saturating_add(1)));
         let last = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, after).expect("there is always a next stamp");
@@ -34,7 +34,7 @@ fn label_set(labels: &Labels) -> LabelSet {
     labels.0.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
 }
 
-/// What a source shows that has one target.
+/// The status of a source with a single target.
 fn one_target(job: &str, kind: &'static str, ready: bool, labels: &LabelSet, details: &[(&str, &str)]) -> SourceStatus {
     let details = details.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let target = TargetStatus { discovered: labels.clone(), labels: labels.clone(), reason: String::new(), details };

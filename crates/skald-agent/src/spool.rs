@@ -1,8 +1,9 @@
-//! Everything that is to be sent, on disk until every client has had it acknowledged.
+//! Keeps pending batches on disk until every client has acknowledged them.
 //!
-//! A group (what one cut of the batcher took, with the positions of its sources) is one record of a write-ahead log. It is written and synced before any
-//! client is given it. Each client has a [`SpoolReader`]; what all have acknowledged moves the positions, and once these are written the log forgets it.
-//! A spool that is full takes no more. A spool that cannot be written keeps one group in memory at a time, and sends it from there.
+//! A group (one cut of the batcher, with its sources' positions) is one record in a write-ahead log. It is synced before any client sees
+//! it. Each client has a [`SpoolReader`]. Groups that all clients have acknowledged advance the positions, and are deleted once those are
+//! saved. A full spool accepts no more entries. If the disk cannot be written, the spool keeps one group at a time in memory and sends it
+//! from there.
 
 mod acks;
 mod group;
@@ -46,21 +47,21 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 use writer::write_groups;
 
-/// Every spool has the same: its log is not mixed with another's.
+/// All spools use the same id, because their logs are never mixed.
 const DISK_ID: DiskId = DiskId(u128::from_be_bytes(*b"skald-agentspool"));
-/// Bytes of a chunk, the unit in which the log forgets.
+/// Maximum size of a chunk, the unit of deletion in the log.
 const CHUNK_SIZE_MAX: u64 = 16 << 20;
-/// At least so many chunks make a full spool.
+/// A full spool has at least this many chunks.
 const CHUNKS_MIN: u64 = 8;
 /// Bytes of one record. A group is far smaller, unless a single offer was huge.
 const RECORD_SIZE_MAX: u32 = 1 << 30;
 
-/// Where the spool lies and how large it may be.
+/// The spool's location and size limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpoolConfig {
-    /// Its directory, for it alone.
+    /// A dedicated directory.
     pub dir: PathBuf,
-    /// Bytes that it may have on disk. More makes the agent keep what syslog and pushes bring through a longer outage; files wait where they are.
+    /// Maximum bytes on disk. A larger spool buffers syslog and pushes through a longer outage; files are simply read later.
     pub max_size: u64,
 }
 
@@ -71,7 +72,7 @@ pub struct Spool(Arc<Shared>);
 /// Why the spool cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SpoolError {
-    /// Another process has it.
+    /// Another process holds the lock.
     #[error("the spool '{}' is in use by another process; give each agent a spool.dir of its own", .0.display())]
     InUse(PathBuf),
     /// The disk failed.
@@ -94,7 +95,6 @@ pub enum SpoolError {
 }
 
 impl SpoolError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::InUse(_) | Self::Io { .. } | Self::Stopped => ErrorKind::Unavailable,
@@ -104,19 +104,15 @@ impl SpoolError {
     }
 }
 
-/// What a spool is made of.
 pub struct SpoolParts<'a> {
-    /// Where and how large.
     pub config: SpoolConfig,
-    /// Where positions are kept.
     pub positions: PositionsConfig,
     /// How batches are cut.
     pub limits: BatchLimits,
-    /// Is told what limits take away.
+    /// Records data lost to the limits.
     pub losses: Arc<dyn Losses>,
-    /// Names of all clients, which stay the same from start to start. A new name begins with what the spool holds; one that is gone is forgotten.
+    /// The names of all clients, stable across restarts. A new client starts with what the spool holds; a removed one is forgotten.
     pub clients: &'a [String],
-    /// Disk, clock, spawner.
     pub seams: &'a Seams,
 }
 
@@ -165,19 +161,19 @@ impl Spool {
         Ok(Spool(shared))
     }
 
-    /// Begins to write groups and to keep positions.
+    /// Starts the tasks that write groups and save positions.
     pub fn start(&self) {
         let Shared { spawner, .. } = &*self.0;
         spawner.spawn("spool writer", write_groups(self.0.clone()).boxed());
         spawner.spawn("positions", keep_positions(self.0.clone()).boxed());
     }
 
-    /// Takes what sources read.
+    /// The intake for sources.
     pub fn intake(&self) -> Batcher {
         self.0.batcher.clone()
     }
 
-    /// Where sources begin, at start or when all of them begin again; none may offer meanwhile.
+    /// The positions to start from, at startup or when all sources restart. No source may offer during the call.
     ///
     /// # Errors
     /// When the log cannot be read.
@@ -187,32 +183,32 @@ impl Spool {
         found.map_err(|_| SpoolError::Stopped)?.map_err(SpoolError::Log)
     }
 
-    /// From now on these are all clients; their readers are made anew.
+    /// Replaces the set of clients. Their readers must be recreated.
     pub fn set_clients(&self, clients: &[String]) {
         let mut state = self.0.state.lock();
         state.set_clients(clients, &BTreeMap::new());
         self.0.show_floor(&state);
     }
 
-    /// Gives `client` what it has not had acknowledged. A client has one reader at a time.
+    /// A reader of the batches that `client` has not acknowledged. A client may have only one reader at a time.
     pub fn reader(&self, client: &str) -> SpoolReader {
         SpoolReader::new(self.0.clone(), client)
     }
 
-    /// Waits until every client has all that was offered so far.
+    /// Waits until everything offered so far is delivered to every client.
     pub async fn drained(&self) {
         self.0.batcher.flush().await;
         let (published, mut floor) = (*self.0.published.borrow(), self.0.floor.subscribe());
         let _ = floor.wait_for(|floor| *floor >= published).await;
     }
 
-    /// Writes what was offered and the positions. Waits for nobody else, but for the disk: bound it in time. After it nothing is written.
+    /// Writes the offered entries and the positions, then stops writing. It waits only for the disk, which may hang, so use a timeout.
     pub async fn stop(&self) {
         self.0.batcher.flush().await;
         self.abort().await;
     }
 
-    /// Writes the positions and gives up what is not written: files are read again from there.
+    /// Saves the positions and discards unwritten entries. Files are read again from those positions.
     pub async fn abort(&self) {
         self.0.stopping.send_replace(true);
         self.0.keep(Need::Sync).await;
@@ -234,7 +230,7 @@ fn lock(disk: &dyn Disk, config: &SpoolConfig) -> Result<Box<dyn Send + Sync>, S
     })
 }
 
-/// Removes what held nothing, or what all clients have. If it fails it is tried again at the next start.
+/// Removes generations that are empty or delivered to all clients. A failure is retried at the next start.
 fn remove_done(wal: &Wal, sealed: &[SealedGeneration], found: &mut Recovery) {
     let delivered = found.base.number;
     found.chunks.retain(|chunk| chunk.last > delivered);

@@ -30,7 +30,7 @@ fn owned_by(kind: &str, name: &str) -> Value {
     json!([{"apiVersion": "v1", "kind": kind, "name": name, "uid": "1", "controller": true}])
 }
 
-/// An API server that lists these pods, to those who ask for the node's, and never tells anything else.
+/// An API server that lists these pods for requests that select the node. Its watches stay silent.
 async fn serve(pods: Vec<Value>) -> String {
     let answer = move |RawQuery(query): RawQuery| {
         let pods = pods.clone();
@@ -49,7 +49,7 @@ async fn serve(pods: Vec<Value>) -> String {
     format!("http://{address}")
 }
 
-/// What the built-in configuration reads of these pods: path and labels.
+/// The paths and labels that the built-in configuration reads for these pods.
 async fn read_of(pods: Vec<Value>) -> Vec<(String, String)> {
     let flags = ["-kubernetes", "-client.url=http://127.0.0.1:3100/loki/api/v1/push"].map(str::to_owned);
     let flags = Flags::parse(flags).expect("flags");

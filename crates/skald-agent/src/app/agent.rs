@@ -27,23 +27,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{error, info, warn};
 
-/// Longest that a reload waits for discovery before it lets go of the old targets.
+/// How long a reload waits for discovery before it drops the old targets.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest that a start waits for discovery, so that what is found at once is looked for at once.
+/// How long startup waits for discovery, so that the first scan includes targets that are found quickly.
 const DISCOVERY_PAUSE: Duration = Duration::from_millis(500);
-/// Longest that stopping waits for servers to take what is read. What they have not is in the spool.
+/// How long shutdown waits for servers to accept pending entries. The rest stays in the spool.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
 
-/// Everything between sources and servers, as long as the process runs.
+/// Everything between sources and servers. Lives as long as the process.
 pub struct Agent {
     pub(super) world: Arc<World>,
     pub(super) outlet: Outlet,
     limited: Arc<Limited>,
     cursors: Arc<Cursors>,
     pub(super) reader: FileReader,
-    /// Held by who changes what runs.
+    /// Held during start, reload and shutdown.
     running: tokio::sync::Mutex<Running>,
-    /// What runs, to be looked at.
+    /// A snapshot for status requests.
     pub(super) shown: Mutex<Shown>,
 }
 
@@ -67,42 +67,40 @@ struct Prepared {
     clients: Vec<Client>,
 }
 
-/// What the thread that reads files shall do.
+/// Work for the file reader thread.
 struct Files {
     jobs: Vec<Arc<FileJob>>,
     /// Completes once all their targets are found.
     found: BoxFuture<'static, ()>,
 }
 
-/// What is in force.
+/// The active configuration and sources.
 pub(super) struct Shown {
     pub(super) loaded: Arc<Loaded>,
     pub(super) sources: Vec<Arc<dyn Source>>,
 }
 
-/// Why an agent did not start, or did not take another configuration.
+/// Why an agent failed to start or reload.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The configuration.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// It says the same as the one in force.
+    /// The new configuration equals the active one.
     #[error("config has not changed")]
     Unchanged,
-    /// Rules or stages.
     #[error(transparent)]
     Plan(#[from] PlanError),
-    /// The spool, or the positions.
+    /// The spool or the positions file cannot be opened.
     #[error(transparent)]
     Spool(#[from] SpoolError),
-    /// The positions of a dry run.
+    /// A dry run cannot read the positions file.
     #[error("read positions")]
     Positions(#[source] PositionsError),
     #[error(transparent)]
     Client(#[from] ClientError),
     #[error(transparent)]
     Source(#[from] StartError),
-    /// The system gives nothing to follow files by.
+    /// The file reader cannot be started.
     #[error("cannot follow files")]
     Files(#[source] io::Error),
     /// The process is stopping.
@@ -111,7 +109,6 @@ pub enum AgentError {
 }
 
 impl AgentError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Config(error) => error.kind(),
@@ -127,7 +124,7 @@ impl AgentError {
 }
 
 impl Agent {
-    /// Opens the spool, and all else that outlives a reload; reads and sends nothing yet.
+    /// Opens the spool and everything else that survives a reload. Does not read or send yet.
     ///
     /// # Errors
     /// See [`AgentError`].
@@ -146,7 +143,7 @@ impl Agent {
         Ok(Arc::new(Agent { world, outlet, limited, cursors, reader, running: tokio::sync::Mutex::default(), shown }))
     }
 
-    /// Begins to read and to send.
+    /// Starts reading and sending.
     ///
     /// # Errors
     /// See [`AgentError`].
@@ -154,13 +151,13 @@ impl Agent {
         let mut running = self.running.lock().await;
         let prepared = self.prepare(self.loaded()).await?;
         let files = self.switch(&mut running, prepared).await?;
-        // What takes longer to be found is read as it comes.
+        // Targets that take longer to discover are picked up later.
         self.within(DISCOVERY_PAUSE, files.found).await;
         self.reader.set_jobs(files.jobs).await;
         Ok(())
     }
 
-    /// Takes the configuration as it is now. The old one goes on where the new one is refused, and comes back where the new one does not start.
+    /// Reloads the configuration. The old one stays active if the new one is invalid, and is restored if the new one fails to start.
     ///
     /// # Errors
     /// See [`AgentError`].
@@ -193,7 +190,7 @@ impl Agent {
                 (self.switch(&mut running, old).await?, Err(error))
             }
         };
-        // Until then the old targets are read: they would else be let go of, and found again.
+        // Keep reading the old targets until discovery is done, so that they are not dropped and then found again.
         if !self.within(DISCOVERY_TIMEOUT, files.found).await {
             warn!("discovery has not found everything yet, going on with what there is");
         }
@@ -204,14 +201,14 @@ impl Agent {
         result
     }
 
-    /// All of a configuration that can be refused before anything is stopped.
+    /// Does all checks that are possible before anything is stopped.
     async fn prepare(&self, loaded: Arc<Loaded>) -> Result<Prepared, AgentError> {
         let plan = Plan::new(&loaded.config, &self.world.context)?;
         let clients = self.open_clients(&loaded.config).await?;
         Ok(Prepared { loaded, plan, clients })
     }
 
-    /// Stops what runs, but for the reading of files, and starts what was prepared.
+    /// Stops everything except the file reader and starts the prepared configuration.
     async fn switch(&self, running: &mut Running, prepared: Prepared) -> Result<Files, AgentError> {
         let Prepared { loaded, plan, clients } = prepared;
         stop_sources(&std::mem::take(&mut running.sources)).await;
@@ -249,7 +246,7 @@ impl Agent {
         Ok(clients)
     }
 
-    /// Gives each client what it has not had, unless nothing is sent at all.
+    /// Starts sending each client its pending batches. Returns `None` in a dry run.
     pub(super) fn start_delivery(&self, config: &Config, clients: Vec<Client>) -> Option<Delivery> {
         let Outlet::Spool(spool) = &self.outlet else { return None };
         let ids: Vec<String> = config.clients.iter().map(|client| client.id()).collect();
@@ -259,17 +256,15 @@ impl Agent {
         Some(Delivery::start(clients.into_iter().zip(sources).collect(), &self.world.seams, &self.world.delivery))
     }
 
-    /// The configuration in force.
+    /// The active configuration.
     pub fn config(&self) -> Config {
         self.loaded().config.clone()
     }
 
-    /// Clock, disk, network and the like.
     pub fn seams(&self) -> &Seams {
         &self.world.seams
     }
 
-    /// Time.
     pub fn clock(&self) -> &Arc<dyn Clock> {
         &self.world.seams.clock
     }
@@ -283,15 +278,15 @@ impl Agent {
         Arc::clone(&self.limited) as _
     }
 
-    /// A look at all sources.
+    /// The status of every source.
     pub async fn statuses(&self) -> Vec<SourceStatus> {
-        // Files are looked at by their own thread.
+        // Have the reader thread refresh the status of its files.
         self.reader.view().await;
         let sources = self.shown.lock().sources.clone();
         sources.iter().map(|source| source.status()).collect()
     }
 
-    /// Reads no more, gives servers a while to take what was read, and keeps the rest in the spool.
+    /// Stops reading and gives the servers some time to accept pending entries. The rest stays in the spool.
     pub async fn stop(&self) {
         let mut running = self.running.lock().await;
         stop_sources(&std::mem::take(&mut running.sources)).await;
@@ -342,7 +337,7 @@ impl Operations for Agent {
     }
 }
 
-/// Tells all to stop, and waits for them.
+/// Stops all sources concurrently and waits for them.
 async fn stop_sources(sources: &[Arc<dyn Source>]) {
     join_all(sources.iter().map(|source| source.stop())).await;
 }

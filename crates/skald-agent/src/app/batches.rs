@@ -1,4 +1,4 @@
-//! What a client has to send, from the spool.
+//! Adapts the spool to a client's batch source.
 
 use crate::delivery::{Batch, BatchSource, PayloadError};
 use crate::spool::{self, SpoolReader};

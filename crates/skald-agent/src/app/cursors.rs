@@ -5,20 +5,20 @@ use skald_pipeline::Entry;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Remembers how far each source with a cursor was read, so that one that is started again goes on from there.
+/// Tracks the cursor of each source that has one, so that a restarted source resumes from it.
 pub(super) struct Cursors {
     intake: Arc<dyn Intake>,
-    /// Under their keys in the positions file.
+    /// Keyed as in the positions file.
     known: Mutex<BTreeMap<String, String>>,
 }
 
 impl Cursors {
-    /// In front of `intake`; `known` is what the positions file says.
+    /// Wraps `intake`. `known` holds the cursors from the positions file.
     pub(super) fn new(intake: Arc<dyn Intake>, known: BTreeMap<String, String>) -> Self {
         Cursors { intake, known: Mutex::new(known) }
     }
 
-    /// Where each source is, by its key in the positions file.
+    /// The current cursors, keyed as in the positions file.
     pub(super) fn known(&self) -> BTreeMap<String, String> {
         self.known.lock().clone()
     }
@@ -28,7 +28,7 @@ impl Intake for Cursors {
     fn offer(&self, entries: &mut Vec<Entry>, position: Option<PositionUpdate>) -> Result<Ticket, NoRoom> {
         let Some(PositionUpdate::Cursor { key, value }) = &position else { return self.intake.offer(entries, position) };
         let (key, value) = (format!("cursor-{key}"), value.clone());
-        // Held over the offer, so that of two offers the later one stays.
+        // Hold the lock across the offer, so that the later of two offers wins.
         let mut known = self.known.lock();
         let ticket = self.intake.offer(entries, position)?;
         known.insert(key, value);

@@ -9,7 +9,7 @@ use skald_pipeline::{Counters, CustomMetrics, Family, LabelSet, Now, Sample};
 use std::fmt;
 use std::sync::Arc;
 
-/// What pipelines and discovery count; dropped lines and the metrics of `metrics` stages under the names that promtail has for them.
+/// Exports the counters of pipelines and discovery. Dropped lines and the metrics of `metrics` stages use promtail's names.
 pub(super) struct CountedElsewhere {
     pub(super) counters: Arc<Counters>,
     pub(super) custom: Arc<CustomMetrics>,
@@ -46,7 +46,7 @@ impl Collector for CountedElsewhere {
     }
 }
 
-/// A metric of a stage, under exactly the name that the stage gives it: one that does not end in `_total` cannot be shown as a counter.
+/// Encodes a stage's metric under its exact name. A name that does not end in `_total` cannot be exposed as a counter.
 fn encode_custom(family: &Family, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
     let counter = family.name.strip_suffix("_total").filter(|_| family.kind == "counter");
     let kind = match (family.kind, counter) {
@@ -63,7 +63,7 @@ fn encode_custom(family: &Family, encoder: &mut DescriptorEncoder<'_>) -> fmt::R
             Sample::Value(value) if counter.is_some() => ConstCounter::new(*value).encode(series)?,
             Sample::Value(value) => ConstGauge::new(*value).encode(series)?,
             Sample::Histogram { buckets, sum } => {
-                // They are cumulative there, and single here.
+                // The stage's buckets are cumulative, but the encoder takes per-bucket counts.
                 let mut below = 0;
                 let single: Vec<(f64, u64)> = buckets
                     .iter()

@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Write;
 
-/// Writes what a stage has changed, in colours if it is for a terminal.
+/// Prints the changes that a stage made, in colour on a terminal.
 pub struct Printer {
     out: Mutex<Box<dyn Write + Send>>,
     colour: bool,
 }
 
 impl Printer {
-    /// Writes to `out`.
     pub fn new(out: Box<dyn Write + Send>, colour: bool) -> Self {
         Printer { out: Mutex::new(out), colour }
     }
@@ -44,12 +43,12 @@ impl Inspector for Printer {
                 self.line(&mut text, '+', &format!("{fact}: {value}"));
             }
         }
-        // When standard error is closed there is nobody to show it to.
+        // A failed write to standard error cannot be reported.
         let _ = self.out.lock().write_all(text.as_bytes());
     }
 }
 
-/// All that is known of an entry, by name.
+/// All fields of an entry, by name.
 fn facts(inspected: &Inspected) -> BTreeMap<String, String> {
     let entry = &inspected.entry;
     let mut facts = BTreeMap::new();
@@ -61,7 +60,7 @@ fn facts(inspected: &Inspected) -> BTreeMap<String, String> {
     facts
 }
 
-/// A time as people read it.
+/// Formats a timestamp for display.
 pub(super) fn jiff_text(timestamp: skald_model::Timestamp) -> String {
     jiff::Timestamp::from_nanosecond(i128::from(timestamp.0)).map_or_else(|_| timestamp.0.to_string(), |time| format!("{time:.9}"))
 }

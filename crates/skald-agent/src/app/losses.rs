@@ -2,7 +2,7 @@ use crate::batcher::{DropReason, Losses};
 use crate::delivery::DeliveryMetrics;
 use std::sync::Arc;
 
-/// Counts what limits of the agent itself take away as lost to every client.
+/// Counts entries lost to the agent's own limits in the metrics of every client.
 pub(super) struct ClientLosses {
     /// Host of each client, and its own tenant.
     pub(super) clients: Vec<(String, String)>,

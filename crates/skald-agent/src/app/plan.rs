@@ -4,35 +4,34 @@ use skald_pipeline::{Pipeline, PipelineContext, PipelineError, Relabel, RelabelE
 use skald_tail::{Decompression, Format};
 use std::sync::Arc;
 
-/// All scrape configs, compiled: what can be refused without touching the world.
+/// All scrape configs, compiled. This validates them without side effects.
 pub struct Plan {
-    /// In the order of the file.
+    /// In file order.
     pub jobs: Vec<Job>,
 }
 
 /// One scrape config, compiled.
 pub struct Job {
-    /// As it is written.
     pub config: ScrapeConfig,
     /// Its `relabel_configs`.
     pub relabel: Arc<Relabel>,
     /// Its `pipeline_stages`.
     pub pipeline: Pipeline,
-    /// Longest line that the configuration allows; 0 where it says nothing.
+    /// The configured line size limit; 0 if unset.
     pub max_line_size: usize,
 }
 
-/// Why a configuration was not taken.
+/// Why a configuration was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
-    /// A rule.
+    /// An invalid relabel rule.
     #[error("scrape config \"{job}\"")]
     Relabel {
         job: String,
         #[source]
         source: RelabelError,
     },
-    /// A stage.
+    /// An invalid stage.
     #[error("scrape config \"{job}\"")]
     Pipeline {
         job: String,
@@ -42,7 +41,6 @@ pub enum PlanError {
 }
 
 impl PlanError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Relabel { source, .. } => source.kind(),
@@ -52,10 +50,10 @@ impl PlanError {
 }
 
 impl Plan {
-    /// Compiles rules and stages; `context` is what all pipelines share.
+    /// Compiles rules and stages. All pipelines share `context`.
     ///
     /// # Errors
-    /// A rule or a stage that cannot be. Those of a configuration that was loaded were tried already.
+    /// A rule or stage is invalid. Loading a configuration already checks this.
     pub fn new(config: &Config, context: &PipelineContext) -> Result<Self, PlanError> {
         let max_line_size = config.limits_config.max_line_size.as_usize();
         let jobs = config.scrape_configs.iter().map(|config| Job::new(config, max_line_size, context)).collect::<Result<_, _>>()?;
@@ -79,7 +77,6 @@ impl Job {
         Some(Decompression { format, initial_delay: settings.initial_delay.0 })
     }
 
-    /// Whether it reads files.
     pub fn reads_files(&self) -> bool {
         matches!(self.config.source, SourceConfig::Files(_))
     }

@@ -1,4 +1,4 @@
-//! `-dry-run`: entries on standard output in the place of sending them.
+//! `-dry-run`: prints entries to standard output instead of sending them.
 
 use super::inspect::jiff_text;
 use crate::intake::{Intake, NoRoom, PositionUpdate, Ticket};
@@ -8,11 +8,10 @@ use parking_lot::Mutex;
 use skald_pipeline::Entry;
 use std::io::Write;
 
-/// An intake that prints entries, one a line: time, labels, line. Positions go nowhere.
+/// An intake that prints one entry per line: timestamp, labels, line. Positions are discarded.
 pub struct PrintIntake(Mutex<Box<dyn Write + Send>>);
 
 impl PrintIntake {
-    /// Prints to `out`.
     pub fn new(out: Box<dyn Write + Send>) -> Self {
         PrintIntake(Mutex::new(out))
     }
@@ -23,7 +22,7 @@ impl Intake for PrintIntake {
         let mut out = self.0.lock();
         for mut entry in entries.drain(..) {
             entry.labels.retain(|_, value| !value.is_empty());
-            // Nobody listens any more, and nothing is lost by that: positions stay as they are.
+            // Ignoring write errors loses nothing, because positions are not saved.
             let _ = writeln!(out, "{}\t{}\t{}", jiff_text(entry.timestamp), entry.labels, entry.line);
         }
         let _ = out.flush();

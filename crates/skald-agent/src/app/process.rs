@@ -13,14 +13,15 @@ use std::task::Poll;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info, warn};
 
-/// Exit code of a command line that is wrong.
+/// Exit code for an invalid command line.
 const EXIT_USAGE: u8 = 2;
-/// Threads for tasks: the work of an agent is in its threads for files and for the disk.
+/// Async worker threads. Few are needed: most work runs on the file and disk threads.
 const WORKER_THREADS: usize = 2;
-/// Threads for what blocks on the disk.
+/// Threads for blocking disk I/O.
 const BLOCKING_THREADS_MAX: usize = 8;
 
-/// The whole process, from the arguments behind its name to its exit code: 0 after an orderly end, 2 for a wrong command line, 1 for anything else.
+/// Runs the agent with the arguments after the program name. Returns 0 after a clean shutdown, 2 for an invalid command line and 1 for
+/// other failures.
 pub fn run(arguments: impl IntoIterator<Item = String>) -> ExitCode {
     let flags = match Flags::parse(arguments) {
         Ok(flags) => flags,
@@ -61,12 +62,12 @@ pub fn run(arguments: impl IntoIterator<Item = String>) -> ExitCode {
             }
         }
     });
-    // Jobs that still block on the disk must not keep the process.
+    // Jobs blocked on the disk must not delay the exit.
     tokio.shutdown_background();
     code
 }
 
-/// Why a process ends with a failure. Nobody asks of what kind: it is logged.
+/// A fatal error. It is only logged, so it has no error kind.
 #[derive(Debug, thiserror::Error)]
 enum ProcessError {
     #[error(transparent)]
@@ -77,7 +78,7 @@ enum ProcessError {
     System(#[from] io::Error),
 }
 
-/// What a signal wants.
+/// The action that a signal requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wish {
     Stop,
@@ -113,7 +114,7 @@ async fn live(flags: Flags, loaded: Loaded) -> Result<(), ProcessError> {
     };
     info!("agent runs");
     while wishes.next().await == Some(Wish::Reload) {
-        // Why it failed is logged there.
+        // `reload` logs its own errors.
         let _ = agent.reload().await;
     }
     info!("stopping");
@@ -121,7 +122,7 @@ async fn live(flags: Flags, loaded: Loaded) -> Result<(), ProcessError> {
     Ok(())
 }
 
-/// Stops within the time that is configured, or at once with a second signal.
+/// Stops within the configured timeout, or immediately on a second signal.
 async fn stop(agent: &Arc<Agent>, server: Option<HttpServer>, wishes: &mut (impl Stream<Item = Wish> + Unpin)) {
     let bound = agent.config().server.graceful_shutdown_timeout.0;
     let stopping = async {
@@ -130,7 +131,7 @@ async fn stop(agent: &Arc<Agent>, server: Option<HttpServer>, wishes: &mut (impl
             server.stop(bound / 3).await;
         }
     };
-    // A reload asks for nothing any more.
+    // Ignore reload signals during shutdown.
     let again = pin!(async { while wishes.next().await == Some(Wish::Reload) {} });
     let given_up = select(agent.clock().sleep(bound), again);
     match select(pin!(stopping), given_up).await {
@@ -139,7 +140,7 @@ async fn stop(agent: &Arc<Agent>, server: Option<HttpServer>, wishes: &mut (impl
     }
 }
 
-/// Serves what the agent shows of itself, unless it shall not.
+/// Starts the agent's HTTP server, unless it is disabled.
 async fn listen(agent: &Arc<Agent>) -> Result<Option<HttpServer>, ServerError> {
     let config = agent.config().server.clone();
     if config.disable {
@@ -160,7 +161,7 @@ fn show(flags: &Flags, loaded: &Loaded) {
         warn!(%warning, "odd configuration");
     }
     if flags.print_config {
-        // When even that fails there is nobody to tell.
+        // A failed write to standard error cannot be reported.
         let _ = io::stderr().write_all(loaded.config.render().as_bytes());
     }
     if flags.log_config {
@@ -168,7 +169,7 @@ fn show(flags: &Flags, loaded: &Loaded) {
     }
 }
 
-/// The signals, as they come.
+/// The stream of stop and reload signals.
 fn signals() -> io::Result<impl Stream<Item = Wish> + Unpin> {
     let mut stops = [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
     let mut hangup = signal(SignalKind::hangup())?;
@@ -180,7 +181,7 @@ fn signals() -> io::Result<impl Stream<Item = Wish> + Unpin> {
     }))
 }
 
-/// `HOSTNAME`, which is the node's name where Kubernetes runs the agent, or the name of the machine.
+/// `HOSTNAME` (the node name on Kubernetes), or else the system's host name.
 fn hostname() -> String {
     let of_system = || std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned();
     std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty()).unwrap_or_else(of_system)
@@ -197,9 +198,9 @@ fn print(text: &str) -> ExitCode {
     }
 }
 
-/// Before there is a log, the operator at the terminal is told.
+/// Prints an error to standard error, for use before logging is set up.
 fn refuse(error: &(dyn Error + 'static), code: u8) -> ExitCode {
-    // When even that fails there is nobody to tell.
+    // A failed write to standard error cannot be reported.
     let _ = writeln!(io::stderr(), "skald-agent: {}", chain(error));
     ExitCode::from(code)
 }

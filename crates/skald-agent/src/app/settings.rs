@@ -1,4 +1,4 @@
-//! From settings to parts.
+//! Builds components from the configuration.
 
 use super::agent::{AgentError, Outlet};
 use super::losses::ClientLosses;
@@ -16,7 +16,7 @@ use skald_tail::TailConfig;
 use std::sync::Arc;
 use tracing::warn;
 
-/// Opens what takes entries, and reads where sources begin.
+/// Opens the destination for entries and reads the sources' start positions.
 pub(super) async fn open_outlet(world: &Arc<World>, config: &Config) -> Result<(Outlet, Arc<dyn Intake>, StartPositions), AgentError> {
     let positions = positions(config, world.flags.dry_run);
     if world.flags.dry_run {
@@ -55,7 +55,7 @@ fn positions(config: &Config, read_only: bool) -> PositionsConfig {
     }
 }
 
-/// Batches are cut once for all clients: so that none gets more at once, or later, than it is configured to.
+/// All clients share the same batches, so the smallest configured batch size and wait apply.
 pub(super) fn limits(config: &Config) -> BatchLimits {
     let default = BatchLimits::default();
     let limits = &config.limits_config;

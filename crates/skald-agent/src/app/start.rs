@@ -1,4 +1,4 @@
-//! From a scrape config to a source that runs.
+//! Starts the source of a scrape config.
 
 use super::World;
 use super::plan::Job;
@@ -18,13 +18,13 @@ use skald_model::ErrorKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The machine's own reader of its journal.
+/// The host's journal reader.
 const JOURNALCTL: &str = "journalctl";
 
-/// A source that runs.
+/// A running source.
 pub(super) struct Started {
     pub(super) source: Arc<dyn Source>,
-    /// For files: what the thread that reads them shall do, once all of them are found.
+    /// For file sources: the job for the reader thread, and a signal that discovery has found all targets.
     pub(super) files: Option<(Arc<FileJob>, Synced)>,
 }
 
@@ -54,7 +54,6 @@ enum SourceError {
 }
 
 impl StartError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match &self.source {
             SourceError::Syslog(error) => error.kind(),
@@ -67,7 +66,7 @@ impl StartError {
     }
 }
 
-/// Starts the source of a scrape config, which goes on from `cursors` if it has one there.
+/// Starts the source of a scrape config. It resumes from its entry in `cursors`, if any.
 pub(super) async fn start_source(
     job: &Job,
     world: &World,

@@ -1,4 +1,4 @@
-//! `-stdin`: lines of standard input, sent and done.
+//! `-stdin`: sends the lines of standard input and exits.
 
 use super::agent::{Agent, AgentError, Outlet};
 use super::plan::Plan;
@@ -18,9 +18,10 @@ const QUEUE_LEN_MAX: usize = 1024;
 /// Longer lines are sent in pieces.
 const LINE_BYTES_MAX: u64 = 2 << 20;
 
-/// Sends what `lines` gives, by the labels and the stages of the first scrape config, and ends when all of it is sent.
+/// Sends the output of `lines` with the labels and stages of the first scrape config. Returns when everything is sent.
 ///
-/// What waits is kept in a directory of its own, which is removed at the end: it is not mixed with what an agent that runs as a service has to send.
+/// Pending entries are spooled in a temporary directory that is removed at the end, so they do not mix with the spool of an agent that runs
+/// as a service.
 pub(super) async fn run(world: Arc<World>, mut loaded: Loaded, lines: fn(mpsc::Sender<String>)) -> Result<(), AgentError> {
     let spool_is_set = world.flags.sets("spool.dir");
     let dir = std::env::temp_dir().join(format!("skald-agent-{:032x}", world.seams.random.next_id()));
@@ -68,7 +69,7 @@ async fn send(world: &Arc<World>, loaded: Loaded, lines: fn(mpsc::Sender<String>
     Ok(())
 }
 
-/// Labels of all its static targets; of a name that comes twice the last value.
+/// The labels of all static targets of `job`. For a repeated name, the last value wins.
 fn labels_of(job: &Job) -> LabelSet {
     let SourceConfig::Files(discovery) = &job.config.source else { return LabelSet::new() };
     let labels = discovery.static_configs.iter().flat_map(|target| &target.labels);
@@ -85,7 +86,7 @@ pub(super) fn lines(send: mpsc::Sender<String>) {
     read_lines(std::io::stdin().lock(), &send);
 }
 
-/// The lines without their ends, but for blank ones. A byte order mark says what the text is in.
+/// Sends the non-empty lines without their line endings. A byte order mark selects the encoding.
 fn read_lines(input: impl Read, send: &mpsc::Sender<String>) {
     let mut input = BufReader::new(DecodeReaderBytes::new(input));
     let mut bytes = Vec::new();
@@ -98,7 +99,7 @@ fn read_lines(input: impl Read, send: &mpsc::Sender<String>) {
         }
         let text = String::from_utf8_lossy(&bytes);
         let line = text.trim_end_matches(['\r', '\n']);
-        // Nobody receives any more once the process stops.
+        // The receiver is dropped at shutdown.
         if !line.is_empty() && send.blocking_send(line.to_owned()).is_err() {
             return;
         }

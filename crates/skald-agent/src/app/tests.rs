@@ -18,7 +18,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 
-/// A server that keeps what it is sent, as `labels line`.
+/// A server that records entries as `labels line`.
 struct Server {
     received: watch::Receiver<Vec<String>>,
     down: Arc<AtomicBool>,
@@ -58,7 +58,7 @@ impl Server {
     }
 }
 
-/// A directory with a configuration, and what runs by it.
+/// A directory with a configuration, and the server it points to.
 struct Case {
     dir: TempDir,
     seams: Seams,
@@ -99,7 +99,7 @@ impl Case {
         let loaded = world.load().expect("the configuration is right");
         let agent = loop {
             match Agent::open(Arc::clone(&world), loaded.clone()).await {
-                // Tasks of the one before end a moment after it.
+                // The previous agent's tasks end shortly after it.
                 Err(AgentError::Spool(SpoolError::InUse(_))) => tokio::task::yield_now().await,
                 opened => break opened.expect("it opens"),
             }

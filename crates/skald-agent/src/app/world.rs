@@ -15,13 +15,10 @@ use skald_pipeline::{Counters, CustomMetrics, Inspector, PipelineContext};
 use skald_runtime::Metrics;
 use std::sync::Arc;
 
-/// What stays the same as long as the process runs, whatever the configuration says.
+/// Process-wide state that does not depend on the configuration.
 pub struct World {
-    /// The command line.
     pub flags: Flags,
-    /// Clock, randomness, threads, disk, network.
     pub seams: Seams,
-    /// All metrics.
     pub metrics: Metrics,
     /// Name of this machine, or of the node.
     pub hostname: String,
@@ -38,7 +35,7 @@ pub struct World {
     pub(super) targets_active: Gauge,
 }
 
-/// How often the configuration was read anew.
+/// Reload counters.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reloads {
     pub(super) done: Counter,
@@ -46,7 +43,7 @@ pub(super) struct Reloads {
 }
 
 impl World {
-    /// Registers the metrics of all parts; once a process.
+    /// Registers the metrics of all components. Call it once per process.
     pub fn new(flags: Flags, seams: Seams, metrics: Metrics, hostname: String, inspector: Option<Arc<dyn Inspector>>) -> Arc<Self> {
         let (counters, custom): (Arc<Counters>, Arc<CustomMetrics>) = Default::default();
         let context = PipelineContext {

@@ -1,18 +1,18 @@
-//! The body of a push, written in place: `PushRequest`, its streams and entries.
+//! Encodes the protobuf `PushRequest` with its streams and entries directly into a buffer.
 
 use skald_model::Timestamp;
 use skald_pipeline::Text;
 
 const NANOS: i64 = 1_000_000_000;
-/// Tags of fields that are texts or messages.
+/// Tags of length-delimited fields.
 const FIELD_1: u8 = 1 << 3 | 2;
 const FIELD_2: u8 = 2 << 3 | 2;
 const FIELD_3: u8 = 3 << 3 | 2;
-/// Tags of fields that are numbers.
+/// Tags of varint fields.
 const NUMBER_1: u8 = 1 << 3;
 const NUMBER_2: u8 = 2 << 3;
 
-/// Appends one entry as a stream has it.
+/// Appends an entry as a field of a stream.
 pub(crate) fn put_entry(out: &mut Vec<u8>, timestamp: Timestamp, line: &str, metadata: &[(Text, Text)]) {
     let (seconds, nanos) = (timestamp.0.div_euclid(NANOS) as u64, timestamp.0.rem_euclid(NANOS) as u64);
     let time_len = number_len(seconds) + number_len(nanos);
@@ -31,7 +31,7 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, timestamp: Timestamp, line: &str, met
     }
 }
 
-/// Appends one stream as a request has it; `entries` is what [`put_entry`] wrote.
+/// Appends a stream as a field of a request. `entries` is the output of [`put_entry`].
 pub(crate) fn put_stream(out: &mut Vec<u8>, labels: &str, entries: &[u8]) {
     put_header(out, FIELD_1, field_len(labels.len()) + entries.len());
     put_bytes(out, FIELD_1, labels.as_bytes());
@@ -47,7 +47,7 @@ fn field_len(len: usize) -> usize {
     1 + varint_len(len as u64) + len
 }
 
-/// Bytes of a field that is a number; none for 0, which is what a missing field says.
+/// Encoded size of a varint field. The default value 0 is omitted.
 fn number_len(value: u64) -> usize {
     if value == 0 { 0 } else { 1 + varint_len(value) }
 }

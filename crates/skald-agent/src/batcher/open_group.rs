@@ -9,27 +9,27 @@ use std::time::Duration;
 
 /// Reserved label: tenant of the entry.
 const TENANT_LABEL: &str = "__tenant_id__";
-/// Begins the names of labels that are not sent.
+/// Prefix of labels that are not sent.
 const INTERNAL: &str = "__";
-/// What a stream costs beside its labels' text and its entries.
+/// Memory overhead of a stream, excluding its label text and entries.
 const STREAM_COST: usize = 256;
-/// What an entry costs about, beside its bytes.
+/// Approximate overhead of an entry, in bytes.
 const ENTRY_COST: usize = 20;
 
 /// Entries of all tenants that wait to be cut, with the positions that belong to them.
 #[derive(Debug, Default)]
 pub(crate) struct OpenGroup {
-    /// In order of their first entry. A tenant has several only when one offer alone passes the size of a batch.
+    /// Ordered by first entry. A tenant has several only if a single offer exceeds the batch size.
     batches: Vec<OpenBatch>,
     newest_of: FxHashMap<Option<Text>, usize>,
-    /// Where entries with the labels of the last one go.
+    /// Caches the last entry's labels and its batch and stream.
     last: Option<(LabelSet, Place)>,
     /// The newest position of each source.
     files: BTreeMap<FileId, PositionUpdate>,
     cursors: BTreeMap<String, String>,
-    /// When its first content came.
+    /// When the group stopped being empty.
     pub(crate) begun: Option<Duration>,
-    /// Whether sources began again from the acknowledged positions before it.
+    /// Whether the sources restarted from the acknowledged positions before this group.
     pub(crate) resumes: bool,
     /// Bytes of encoded entries and of streams.
     cost: usize,
@@ -71,19 +71,19 @@ impl OpenGroup {
         self.batches.is_empty() && self.files.is_empty() && self.cursors.is_empty()
     }
 
-    /// Whether `entries` may be added without passing the size of a batch, or what all batches together may have. An empty group takes everything.
+    /// Whether `entries` fit within the batch size and the group's memory limit. An empty group accepts anything.
     pub(crate) fn has_room(&self, entries: &[Entry], limits: &BatchLimits) -> bool {
         let more: usize = entries.iter().map(size_of).sum();
         let cost = more + entries.len() * ENTRY_COST;
         self.batches.is_empty() || (self.fullest + more <= limits.batch_size && self.cost + cost <= limits.cost_max())
     }
 
-    /// Whether nothing that comes will fit.
+    /// Whether no further entry fits.
     pub(crate) fn is_full(&self, limits: &BatchLimits) -> bool {
         self.fullest >= limits.batch_size || self.cost >= limits.cost_max()
     }
 
-    /// Takes the entries, without those that `limits` refuse.
+    /// Drains `entries` into the group, dropping those that exceed `limits`.
     pub(crate) fn add(&mut self, entries: &mut Vec<Entry>, limits: &BatchLimits, losses: &dyn Losses) {
         for mut entry in entries.drain(..) {
             if !limits.is_unlimited_line(&entry.line) && !shorten(&mut entry, limits, losses) {
@@ -125,7 +125,7 @@ impl OpenGroup {
         self.fullest = self.fullest.max(batch.bytes);
     }
 
-    /// Where an entry of `bytes` with these labels goes; the tenant when its batch has too many streams.
+    /// Finds the batch and stream for an entry of size `bytes`. Fails with the tenant if its batch has too many streams.
     fn place(&mut self, labels: &LabelSet, bytes: usize, limits: &BatchLimits) -> Result<Place, Option<Text>> {
         if let Some((known, place)) = &self.last
             && known.is_same(labels)
@@ -161,7 +161,7 @@ impl OpenBatch {
         self.entries == 0 || self.bytes + bytes <= limits.batch_size
     }
 
-    /// The stream of these labels, and what it costs if it is new; `None` when there are too many.
+    /// Finds or adds the stream with these labels. Returns its index and the added memory cost, or `None` at the stream limit.
     fn stream_of(&mut self, labels: LabelSet, max_streams: usize) -> Option<(usize, usize)> {
         if let Some(stream) = self.by_labels.get(&labels) {
             return Some((*stream, 0));
@@ -182,14 +182,14 @@ impl OpenBatch {
     }
 }
 
-/// The tenant that labels name, and the labels that are sent. An empty one says as much as none.
+/// Splits `labels` into the tenant and the labels to send. An empty value counts as unset.
 fn without_internal(labels: &LabelSet) -> (Option<Text>, LabelSet) {
     let mut sent = labels.clone();
     sent.retain(|name, value| !name.starts_with(INTERNAL) && !value.is_empty());
     (labels.get_text(TENANT_LABEL).filter(|tenant| !tenant.is_empty()).cloned(), sent)
 }
 
-/// Cuts a line that is too long, or says that it is dropped.
+/// Truncates an oversized line, or returns false if it must be dropped.
 fn shorten(entry: &mut Entry, limits: &BatchLimits, losses: &dyn Losses) -> bool {
     let tenant = entry.labels.get(TENANT_LABEL).filter(|tenant| !tenant.is_empty());
     let reason = DropReason::LineTooLong;

@@ -5,7 +5,7 @@ use skald_model::Timestamp;
 use skald_pipeline::{LabelSet, Text};
 use skald_testkit::SimClock;
 
-/// Remembers what it was told.
+/// Records the reported losses.
 #[derive(Default)]
 struct Told(Lock<Vec<(&'static str, Option<String>, &'static str, u64, u64)>>);
 
@@ -40,7 +40,7 @@ impl Parts {
         self.batcher.offer(&mut entries.iter().map(|entry| (*entry).clone()).collect(), None)
     }
 
-    /// The group that is due, as text: of each batch its tenant, and of each stream its labels and lines.
+    /// The due group as text, with each batch's tenant and each stream's labels and lines.
     fn take(&self) -> Option<Vec<String>> {
         let (_, group) = self.batcher.next_group().now_or_never()?;
         Some(decode_group(&group))
@@ -76,7 +76,7 @@ fn a_batch_does_not_pass_its_size() {
     assert_eq!(parts.take(), None, "the rest is neither full nor old");
     assert_eq!(parts.offer(&[&five]), Ok(Ticket(2)));
     assert_eq!(parts.take().unwrap(), [r#"- {app="a"} five5 five5"#], "full to the last byte");
-    // What comes in one offer stays in one group, in batches of the size.
+    // One offer stays in one group, split into batches of the configured size.
     parts.offer(&[&six, &six, &entry(&[("app", "a")], "longer than a batch"), &six]).unwrap();
     assert_eq!(
         parts.take().unwrap(),
@@ -187,7 +187,7 @@ fn labels_that_are_ours_are_not_sent_and_do_not_make_streams() {
 
 #[test]
 fn many_small_things_are_cut_by_what_they_cost() {
-    // Streams with long labels, and lines without a byte: little in bytes of lines, much in memory.
+    // Long labels and empty lines use much memory but no line bytes.
     let parts = parts(BatchLimits { batch_size: 10_000, ..BatchLimits::default() });
     let value = "v".repeat(500);
     let streams = (0..500).find(|number| {

@@ -1,4 +1,4 @@
-//! The blocks of the file that are not clients and not scrape configs.
+//! Configuration blocks other than clients and scrape configs.
 
 use super::settings::{Hidden, Period, settings};
 use skald_config::{ByteSize, LogFormat, LogLevel};

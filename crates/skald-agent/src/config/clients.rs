@@ -1,11 +1,11 @@
-//! The clients: those of `clients`, and the one that the block `client` and the flags describe together.
+//! Builds the client list from `clients`, the `client` block and the flags.
 
 use super::flags::ClientFlags;
 use super::report::{Place, Report};
 use crate::delivery::config::ClientConfig;
 use serde_saphyr::Spanned;
 
-/// All clients; what is wrong with them goes to `report`.
+/// Returns all clients and adds their problems to `report`.
 pub(super) fn all(
     list: Vec<Spanned<ClientConfig>>,
     block: Option<Spanned<ClientConfig>>,
@@ -31,7 +31,8 @@ pub(super) fn all(
     clients
 }
 
-/// The client of the block `client` with the flags above it. Beside a list of clients it is there only if one of the two says where it is.
+/// The `client` block, overridden by the flags. If there is also a `clients` list, this client exists only if the block or the flags give a
+/// URL.
 fn single(
     block: Option<Spanned<ClientConfig>>,
     flags: &ClientFlags,
@@ -55,7 +56,7 @@ fn single(
 }
 
 impl ClientFlags {
-    /// Whether they say anything of a single client.
+    /// Whether any flag for the single client is set.
     fn describe_client(&self) -> bool {
         *self != ClientFlags { external_labels: self.external_labels.clone(), ..ClientFlags::default() }
     }

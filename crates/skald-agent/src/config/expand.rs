@@ -1,37 +1,35 @@
-//! `${VAR}` in the text of a configuration file, as `-config.expand-env` has it.
+//! Expands `${VAR}` in a configuration file, for `-config.expand-env`.
 
 use skald_model::ErrorKind;
 
-/// How deep a default may stand in a default.
+/// Maximum nesting depth of defaults.
 const DEPTH_MAX: usize = 16;
-/// Longest text that comes out.
+/// Maximum size of the expanded text.
 const BYTES_MAX: usize = 16 << 20;
 
-/// Why a text could not be expanded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ExpandError {
     /// Line of the text, from 1.
     pub line: usize,
-    /// What is wrong there.
     pub message: String,
 }
 
 impl ExpandError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
 }
 
-/// Replaces `${NAME}` and its forms by what `variable` says; `$$` is `$`, `\\` is `\`, and a `$` before anything but a brace stays.
+/// Expands `${NAME}` and its variants with values from `variable`. `$$` becomes `$`, `\\` becomes `\`, and a `$` that no brace follows is
+/// kept.
 ///
 /// A variable that is not set is empty. The forms are those of a shell: `${A:-default}` (also `-`, `:=` and `=`, all for an empty value), `${A:+other}`, `${A:?message}`, `${#A}`
 /// for the length, `${A:from}` and `${A:from:length}`, `${A^}` `${A^^}` `${A,}` `${A,,}` for the case, `${A#glob}` `${A##glob}` `${A%glob}` `${A%%glob}` to cut at the beginning or end, and
 /// `${A/old/new}` `${A//old/new}` `${A/#old/new}` `${A/%old/new}`. Defaults and texts may hold variables themselves.
 ///
 /// # Errors
-/// A brace that does not end, a form that is none of these, or `:?` of an empty variable.
+/// An unclosed brace, an unknown form, or `:?` on an empty variable.
 pub fn expand(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<String, ExpandError> {
     let expander = Expander { variable };
     let mut out = String::with_capacity(text.len());
@@ -74,7 +72,7 @@ impl Expander<'_> {
         Ok(out)
     }
 
-    /// What stands between the braces.
+    /// Expands the expression between the braces.
     fn form(&self, form: &str, depth: usize) -> Result<String, String> {
         if depth == DEPTH_MAX {
             return Err("variables within variables are nested too deep".to_owned());
@@ -115,7 +113,7 @@ impl Expander<'_> {
     }
 }
 
-/// Where the brace ends that was opened before `text`; those within count.
+/// Finds the match for the brace opened before `text`, allowing for nested braces.
 fn closing_brace(text: &str) -> Option<usize> {
     let (mut open, mut escaped) = (1, false);
     for (at, c) in text.char_indices() {
@@ -147,7 +145,7 @@ fn with_first(value: &str, case: impl Fn(char) -> String) -> String {
     chars.next().map_or_else(String::new, |first| case(first) + chars.as_str())
 }
 
-/// `#glob` cuts the shortest beginning that matches, `##glob` the longest; `%` and `%%` do so at the end.
+/// `#glob` removes the shortest matching prefix and `##glob` the longest. `%` and `%%` do the same for suffixes.
 fn cut(value: &str, sign: char, glob: &str, argument: &dyn Fn(&str) -> Result<String, String>) -> Result<String, String> {
     let (longest, glob) = glob.strip_prefix(sign).map_or((false, glob), |glob| (true, glob));
     let glob: Vec<char> = argument(glob)?.chars().collect();
@@ -158,7 +156,7 @@ fn cut(value: &str, sign: char, glob: &str, argument: &dyn Fn(&str) -> Result<St
         glob_matches(&glob, &part.chars().collect::<Vec<char>>())
     };
     let mut cuts: Vec<usize> = bounds.collect();
-    // A beginning is longest where its end is last, an end where its start is first.
+    // The longest prefix ends last; the longest suffix starts first.
     if longest == at_start {
         cuts.reverse();
     }
@@ -172,7 +170,7 @@ fn cut(value: &str, sign: char, glob: &str, argument: &dyn Fn(&str) -> Result<St
 
 /// `*` is any text, `?` any character.
 fn glob_matches(glob: &[char], text: &[char]) -> bool {
-    // Where to go on from if the text after a star turns out to be longer.
+    // `star` is the point to backtrack to if the last star must match more text.
     let (mut at, mut read, mut star) = (0, 0, None);
     while read < text.len() {
         match glob.get(at) {
@@ -212,7 +210,7 @@ fn replace(value: &str, rest: &str, argument: &dyn Fn(&str) -> Result<String, St
     })
 }
 
-/// At the first slash without a backslash in front, which then goes.
+/// Splits at the first unescaped slash. Escaped slashes lose their backslash.
 fn split_at_slash(text: &str) -> (String, String) {
     let mut end = text.len();
     let mut escaped = false;

@@ -1,4 +1,4 @@
-//! The command line, as Go programs read it: one dash or two, `-a=b` or `-a b`, and `-x` or `-x=true` for switches.
+//! Parses Go-style flags: one or two dashes, `-a=b` or `-a b`, and `-x` or `-x=true` for switches.
 
 use super::blocks::ServerTlsConfig;
 use super::settings::{Period, check_label_name};
@@ -9,40 +9,40 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// What the command line says.
+/// The parsed command line.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Flags {
-    /// Configuration files, of which the first that exists is taken.
+    /// Configuration files. The first that exists is used.
     pub files: Vec<PathBuf>,
-    /// Whether variables are put into the text of the file.
+    /// Whether to expand environment variables in the file.
     pub expand_env: bool,
-    /// Whether the built-in configuration for Kubernetes is taken in the place of a file.
+    /// Whether to use the built-in Kubernetes configuration instead of a file.
     pub kubernetes: bool,
-    /// Read the configuration and end.
+    /// Validate the configuration and exit.
     pub check_syntax: bool,
-    /// Print entries in the place of sending them.
+    /// Print entries instead of sending them.
     pub dry_run: bool,
     /// Show what each stage does to each entry.
     pub inspect: bool,
     /// Read lines from standard input.
     pub stdin: bool,
-    /// Print the version and end.
+    /// Print the version and exit.
     pub version: bool,
-    /// Print the flags and end.
+    /// Print the flags and exit.
     pub help: bool,
-    /// Print the configuration in force on standard error.
+    /// Print the effective configuration to standard error.
     pub print_config: bool,
-    /// Log the configuration in force, the last key first.
+    /// Log the effective configuration in reverse order.
     pub log_config: bool,
-    /// Flags that were given and change nothing.
+    /// Flags that were given but have no effect.
     pub(super) without_effect: Vec<&'static str>,
-    /// Settings that stand above those of the file, in the order in which they were written.
+    /// Overrides for settings in the file, in command-line order.
     pub(super) settings: Vec<(&'static Setting, String)>,
-    /// What stands above the block `client`.
+    /// Overrides for the `client` block.
     pub client: ClientFlags,
 }
 
-/// What `-client.…` flags say of the one client of the block `client`.
+/// The `-client.…` flags, which override the `client` block.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ClientFlags {
     /// `-client.url`
@@ -67,7 +67,7 @@ pub struct ClientFlags {
     pub external_labels: BTreeMap<String, String>,
 }
 
-/// A flag that changes what the file says.
+/// A flag that overrides a setting in the file.
 pub(super) struct Setting {
     name: &'static str,
     switch: bool,
@@ -209,7 +209,7 @@ static SETTINGS: &[Setting] = &[
     setting("server.grpc-listen-port", "without effect", |c, v| put(&mut c.server.grpc_listen_port, v)),
 ];
 
-/// Flags of promtail that are taken and have no effect; those with `=` are switches.
+/// Promtail flags that are accepted but ignored. A trailing `=` marks a switch.
 const WITHOUT_EFFECT: &[&str] = &[
     "client.stream-lag-labels",
     "tracing.enabled=",
@@ -265,10 +265,10 @@ const WITHOUT_EFFECT: &[&str] = &[
 ];
 
 impl Flags {
-    /// Reads the arguments behind the name of the program.
+    /// Parses the arguments after the program name.
     ///
     /// # Errors
-    /// [`ConfigError::Usage`]: a flag that is not known, lacks its value or has a wrong one, or an argument that is no flag.
+    /// [`ConfigError::Usage`] for an unknown flag, a missing or invalid value, or a positional argument.
     pub fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Self, ConfigError> {
         let mut flags = Flags::default();
         let mut arguments = arguments.into_iter();
@@ -288,7 +288,7 @@ impl Flags {
         Ok(flags)
     }
 
-    /// Puts the settings above those of `config`.
+    /// Applies the overrides to `config`.
     pub(super) fn apply(&self, config: &mut Config) {
         for (setting, value) in &self.settings {
             (setting.set)(config, value).expect("the value was tried when the flag was read");
@@ -300,7 +300,7 @@ impl Flags {
         self.settings.iter().any(|(setting, _)| setting.name == name)
     }
 
-    /// The flags, one a line.
+    /// The help text, one flag per line.
     pub fn help() -> String {
         let mut lines = vec!["Flags:".to_owned()];
         let own = OWN.iter().map(|flag| (flag.name, flag.switch, flag.about));
@@ -374,7 +374,7 @@ where
     Ok(())
 }
 
-/// One of the words that the file may have there.
+/// Parses an enum value, with the same names as in the file.
 fn put_word<T: serde::de::DeserializeOwned>(place: &mut T, value: &str) -> Result<(), String> {
     let value = T::deserialize(value.into_deserializer());
     *place = value.map_err(|error: serde::de::value::Error| error.to_string())?;

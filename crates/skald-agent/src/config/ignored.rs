@@ -1,4 +1,4 @@
-//! Tells of settings of promtail that are taken and change nothing here.
+//! Warns about promtail settings that are accepted but ignored.
 
 use super::blocks::ServerConfig;
 use super::report::{Place, Report};
@@ -25,7 +25,7 @@ const SERVER_KEYS: &[&str] = &[
     "enable_runtime_reload",
 ];
 
-/// Warns once of all that was set, and of the flags in the same way.
+/// Lists all ignored settings and flags in one warning.
 pub(super) fn tell(config: &Config, flags: &Flags, report: &mut Report) {
     let mut keys = server_keys(&config.server);
     keys.extend(config.tracing.enabled.then(|| "tracing.enabled".to_owned()));
@@ -38,7 +38,7 @@ pub(super) fn tell(config: &Config, flags: &Flags, report: &mut Report) {
 
 /// Keys of `server` that are set and have no effect.
 fn server_keys(server: &ServerConfig) -> Vec<String> {
-    // That no gRPC is served is what this port asks for.
+    // Port 0 turns gRPC off. We serve none, so it needs no warning.
     let default = ServerConfig { grpc_listen_port: if server.grpc_listen_port == 0 { 0 } else { 9095 }, ..ServerConfig::default() };
     let [set, default] = [server, &default].map(|server| serde_json::to_value(server).expect("settings are maps with text keys"));
     let keys = set.as_object().into_iter().flatten();

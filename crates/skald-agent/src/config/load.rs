@@ -1,4 +1,4 @@
-//! From the command line and a file to a configuration.
+//! Builds the configuration from the command line and a file.
 
 use super::blocks::{
     GlobalConfig, LimitsConfig, OptionsConfig, PositionsConfig, ServerConfig, SpoolConfig, TargetConfig, TracingConfig, WalConfig,
@@ -18,50 +18,38 @@ use std::path::Path;
 
 /// Largest file that is read.
 const BYTES_MAX: u64 = 16 << 20;
-/// Most levels of a file.
+/// Maximum nesting depth.
 const DEPTH_MAX: usize = 64;
-/// What `-kubernetes` takes in the place of a file.
+/// The built-in configuration for `-kubernetes`.
 const KUBERNETES: &str = include_str!("kubernetes.yaml");
-/// What `-stdin` takes when there is no file.
+/// The configuration for `-stdin` without a file.
 const STDIN: &str = "server: {disable: true}\nscrape_configs: [{job_name: stdin, static_configs: [{}]}]\n";
 
-/// All that an agent is told.
+/// The complete agent configuration.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Config {
-    /// `global`
     pub global: GlobalConfig,
-    /// `server`
     pub server: ServerConfig,
-    /// `clients`, and the client of `client` and the flags.
+    /// The `clients` list, plus the client from the `client` block and the flags.
     pub clients: Vec<ClientConfig>,
-    /// `positions`
     pub positions: PositionsConfig,
-    /// `scrape_configs`
     pub scrape_configs: Vec<ScrapeConfig>,
-    /// `target_config`
     pub target_config: TargetConfig,
-    /// `limits_config`
     pub limits_config: LimitsConfig,
-    /// `options`
     pub options: OptionsConfig,
-    /// `tracing`
     pub tracing: TracingConfig,
-    /// `wal`
     pub wal: WalConfig,
-    /// `spool`
     pub spool: SpoolConfig,
 }
 
 /// A configuration and where it comes from.
 #[derive(Debug, Clone)]
 pub struct Loaded {
-    /// The configuration.
     pub config: Config,
-    /// What is odd about it.
     pub warnings: Vec<Problem>,
-    /// The file, or what stands in its place.
+    /// The name of the file or built-in configuration.
     pub file: String,
-    /// The text of the file, with its variables put in.
+    /// The file's text after variable expansion.
     pub text: String,
 }
 
@@ -83,10 +71,10 @@ struct Written {
     spool: Option<SpoolConfig>,
 }
 
-/// Reads the configuration that `flags` name, below what they say themselves.
+/// Loads the configuration that `flags` name and applies their overrides.
 ///
 /// # Errors
-/// No file, one that cannot be read, or one that is wrong: then with all that is wrong, as far as it could be understood.
+/// The file is missing, unreadable or invalid. For an invalid file, the error lists every problem found.
 pub fn load(flags: &Flags, disk: &dyn Disk, variable: &dyn Fn(&str) -> Option<String>) -> Result<Loaded, ConfigError> {
     let (file, text) = read(flags, disk)?;
     let text = match flags.expand_env {
@@ -100,7 +88,7 @@ pub fn load(flags: &Flags, disk: &dyn Disk, variable: &dyn Fn(&str) -> Option<St
     Ok(Loaded { config, warnings, file, text })
 }
 
-/// Name and text of the first file that is there, or of what stands in its place.
+/// Returns the name and text of the first existing file, or of the built-in configuration.
 fn read(flags: &Flags, disk: &dyn Disk) -> Result<(String, String), ConfigError> {
     if flags.kubernetes && !flags.files.is_empty() {
         return Err(ConfigError::Usage("-kubernetes stands in the place of -config.file: give one of them".to_owned()));
@@ -194,7 +182,7 @@ impl Config {
         skald_config::render_value(&tree)
     }
 
-    /// What follows from other settings, and what cannot be.
+    /// Fills in derived settings and validates the result.
     fn settle(&mut self, flags: &Flags, disk: &dyn Disk, report: &mut Report) {
         if self.spool.dir.is_empty() {
             self.spool.dir = match self.wal.dir.as_str() {
@@ -217,7 +205,7 @@ impl Config {
     }
 }
 
-/// What is not set is not shown.
+/// Removes unset values from the output.
 fn remove_nulls(value: &mut serde_json::Value) {
     match value {
         serde_json::Value::Object(entries) => {
@@ -246,7 +234,7 @@ fn scrape_configs(written: Vec<Spanned<scrape::Written>>, report: &mut Report) -
     checked
 }
 
-/// What the parser says, in our words, without the place and without advice to programmers.
+/// Rewords a parser error, without its position or hints meant for programmers.
 fn message_of(error: &serde_saphyr::Error) -> String {
     if let serde_saphyr::Error::SerdeUnknownField { field, expected, .. } = error {
         let hint = nearest(field, expected.iter().copied()).map(|nearest| format!("; did you mean \"{nearest}\"?")).unwrap_or_default();

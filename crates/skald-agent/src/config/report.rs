@@ -1,16 +1,14 @@
-//! What is wrong with a configuration, and where.
+//! Configuration errors and warnings, with their positions.
 
 use serde_saphyr::Location;
 use skald_model::ErrorKind;
 use std::fmt;
 use std::path::PathBuf;
 
-/// A line and a column of the file, both from 1; zeros where there is no file.
+/// A 1-based line and column; both are 0 if there is no file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Place {
-    /// The line.
     pub line: u64,
-    /// The column.
     pub column: u64,
 }
 
@@ -20,14 +18,12 @@ impl Place {
     }
 }
 
-/// One thing that is wrong, or odd.
+/// An error or a warning.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// The file, or where else it was said.
+    /// The file or other source of the setting.
     pub file: String,
-    /// Where in it.
     pub place: Place,
-    /// What it is.
     pub message: String,
 }
 
@@ -41,31 +37,29 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Why a configuration was not taken.
+/// Why a configuration was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// The command line.
+    /// The command line is invalid.
     #[error("{0}")]
     Usage(String),
-    /// None of the files is there.
+    /// None of the files exists.
     #[error("no configuration file at {}", paths(.0))]
     NotFound(Vec<PathBuf>),
     /// A file could not be read.
     #[error("read {}", path.display())]
     Read {
-        /// The file.
+        /// The configuration file.
         path: PathBuf,
-        /// Cause.
         #[source]
         source: std::io::Error,
     },
-    /// What was written is not a configuration; every problem that was found.
+    /// The configuration is invalid. Lists every problem found.
     #[error("{}", lines(.0))]
     Invalid(Vec<Problem>),
 }
 
 impl ConfigError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Usage(_) | Self::Invalid(_) => ErrorKind::InvalidInput,
@@ -83,7 +77,7 @@ fn lines(problems: &[Problem]) -> String {
     problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
 }
 
-/// Collects what is wrong with one file.
+/// Collects the errors and warnings of one file.
 #[derive(Debug)]
 pub(crate) struct Report {
     file: String,
@@ -108,7 +102,7 @@ impl Report {
         self.problems.len()
     }
 
-    /// What was reported, or an error if there was a problem.
+    /// Returns the warnings, or an error if there was a problem.
     pub(crate) fn into_result(mut self) -> Result<Vec<Problem>, ConfigError> {
         if self.problems.is_empty() {
             return Ok(self.warnings);

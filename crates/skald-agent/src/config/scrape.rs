@@ -1,4 +1,4 @@
-//! `scrape_configs`: what is read, and by which rules.
+//! `scrape_configs`: sources with their relabel rules and stages.
 
 use super::settings::{Labels, Period, settings};
 use super::{Place, Report};
@@ -22,11 +22,11 @@ use std::sync::Arc;
 pub struct ScrapeConfig {
     /// Name, unique in the file.
     pub job_name: String,
-    /// Where it stands.
+    /// Position in the file.
     pub place: Place,
-    /// What is done to each entry.
+    /// Applied to each entry.
     pub pipeline_stages: Vec<StageConfig>,
-    /// What is done to the labels of targets, or of entries where the source is no file.
+    /// Applied to the labels of targets or, for sources other than files, of entries.
     pub relabel_configs: Vec<RelabelConfig>,
     /// Encoding of files, by its IANA name; `None` is UTF-8.
     pub encoding: Option<String>,
@@ -74,7 +74,7 @@ settings! {
     }
 }
 
-/// A block that this build does not know, whatever it holds.
+/// An unsupported block; its content is ignored.
 type Unbuilt = Option<Spanned<IgnoredAny>>;
 
 /// One item of `scrape_configs` as it is written.
@@ -116,7 +116,7 @@ pub(super) struct Written {
     triton_sd_configs: Unbuilt,
 }
 
-/// An item of `static_configs`: the names of its labels are checked, as no other file can have brought them.
+/// An item of `static_configs`. Its label names come from the configuration itself, so they are validated.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenTargets {
@@ -132,7 +132,7 @@ fn static_configs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Stat
 }
 
 impl Written {
-    /// The scrape config, if it has a name and a source that can be read; what is wrong with it goes to `report`.
+    /// Returns the scrape config if it has a name and a usable source. Adds problems to `report`.
     pub(super) fn check(mut self, place: Place, report: &mut Report) -> Option<ScrapeConfig> {
         let job_name = self.job_name.take().filter(|name| !name.is_empty());
         if job_name.is_none() {
@@ -154,7 +154,7 @@ impl Written {
         let before = report.count();
         self.refuse_discovery(&name, report);
         let source = self.source(&name, place, report);
-        // One that was refused is a source all the same.
+        // Do not report a missing source if one was given but rejected.
         if source.is_none() && report.count() == before {
             report.problem(place, format!("scrape config \"{name}\" has nothing to read: no static_configs, journal, syslog or the like"));
         }
@@ -192,7 +192,7 @@ impl Written {
         }
     }
 
-    /// The source that is read: the first that is written, in the order in which promtail looks.
+    /// Picks the first configured source, in promtail's order of precedence.
     fn source(self, name: &str, place: Place, report: &mut Report) -> Option<SourceConfig> {
         let discovery = DiscoveryConfig {
             static_configs: self.static_configs,
@@ -200,7 +200,7 @@ impl Written {
             kubernetes_sd_configs: self.kubernetes_sd_configs.unwrap_or_default(),
         };
         let docker = self.docker_sd_configs.filter(|engines| !engines.is_empty());
-        // What is not built is its place.
+        // An unsupported source becomes an error with its position.
         let unbuilt = |block: Unbuilt| block.map(|block| Err(Place::of(block.referenced)));
         let found = [
             (discovery.key(), (!discovery.is_empty()).then(|| Ok(SourceConfig::Files(discovery)))),
@@ -240,12 +240,12 @@ impl Written {
 }
 
 impl DiscoveryConfig {
-    /// Whether nothing is to be found.
+    /// Whether no discovery is configured.
     pub fn is_empty(&self) -> bool {
         self.static_configs.is_empty() && self.file_sd_configs.is_empty() && self.kubernetes_sd_configs.is_empty()
     }
 
-    /// The first key that is written.
+    /// The first configured key.
     fn key(&self) -> &'static str {
         match (self.static_configs.is_empty(), self.file_sd_configs.is_empty()) {
             (false, _) => "static_configs",
@@ -256,7 +256,6 @@ impl DiscoveryConfig {
 }
 
 impl SourceConfig {
-    /// What is wrong with it.
     fn problems(&self) -> Vec<String> {
         match self {
             SourceConfig::Files(discovery) => {
@@ -274,7 +273,7 @@ impl SourceConfig {
     }
 }
 
-/// Tells what is wrong with the rules and the stages, by compiling them, and what is odd.
+/// Compiles the rules and stages to report their errors and warnings.
 fn compile(name: &str, place: Place, stages: Option<&[StageConfig]>, rules: Option<&[RelabelConfig]>, report: &mut Report) {
     let context = PipelineContext {
         job: name.into(),
@@ -303,7 +302,7 @@ impl Random for NoRandom {
     }
 }
 
-/// As it was written, with the keys of its source beside the others.
+/// Serializes in the file's layout, with the source's keys next to the others.
 impl Serialize for ScrapeConfig {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;

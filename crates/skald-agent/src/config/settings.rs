@@ -1,4 +1,4 @@
-//! How blocks of settings are read: every key may be left out or be empty, and then has its default; a key that is not known is refused.
+//! Deserialization of settings blocks. A missing or empty key gets its default; an unknown key is rejected.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skald_config::{format_duration, parse_duration};
@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-/// Defines a block of settings with the default of each key beside it, and with `Default`, `Serialize` and `Deserialize` that agree with that.
+/// Defines a settings struct with an inline default for each key, and matching `Default`, `Serialize` and `Deserialize` impls.
 ///
-/// What serde derives would refuse a key without a value, which is how charts write a block that nobody has filled.
+/// Serde's derive would reject a key without a value, which is how Helm charts render an empty block.
 macro_rules! settings {
     (
         $(#[doc = $about:literal])+
@@ -45,17 +45,15 @@ macro_rules! settings {
 
 pub(crate) use settings;
 
-/// A length of time: `1h30m`, `500ms`, `7d`.
+/// A duration: `1h30m`, `500ms`, `7d`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Period(pub Duration);
 
 impl Period {
-    /// So many seconds.
     pub const fn seconds(seconds: u64) -> Self {
         Period(Duration::from_secs(seconds))
     }
 
-    /// So many milliseconds.
     pub const fn milliseconds(milliseconds: u64) -> Self {
         Period(Duration::from_millis(milliseconds))
     }
@@ -81,7 +79,7 @@ impl<'de> Deserialize<'de> for Period {
     }
 }
 
-/// A map of names to texts; a name without a value has an empty one.
+/// A string map in which a missing value is the empty string.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(transparent)]
 pub struct Names(pub BTreeMap<String, String>);
@@ -93,7 +91,7 @@ impl<'de> Deserialize<'de> for Names {
     }
 }
 
-/// Labels and their values. A name that servers refuse is refused at once, with its place; a label without a value has an empty one, which is as good as none.
+/// Labels. A name that servers would reject fails deserialization, with its position. A missing value is empty, which counts as unset.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(transparent)]
 pub struct Labels(pub BTreeMap<String, String>);
@@ -116,13 +114,13 @@ impl<'de> Deserialize<'de> for LabelName {
     }
 }
 
-/// Says why `name` cannot be the name of a label.
+/// Fails with a message if `name` is not a valid label name.
 pub(crate) fn check_label_name(name: &str) -> Result<(), String> {
     let wrong = || format!("\"{name}\" cannot be the name of a label: it may have letters, digits and _, and no digit in front");
     is_label_name(name).then_some(()).ok_or_else(wrong)
 }
 
-/// What stands in the place of a secret.
+/// Printed instead of a secret.
 const HIDDEN: &str = "<secret>";
 
 /// A text that is never printed.

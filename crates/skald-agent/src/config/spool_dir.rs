@@ -1,13 +1,13 @@
-//! Where the spool is when nothing says so.
+//! The default spool directory.
 
 use skald_model::seam::Disk;
 use std::path::{Path, PathBuf};
 
-/// The positions file whose spool is called just so.
+/// The positions file name whose spool is simply called `spool`.
 const USUAL: &str = "positions.yaml";
 
-/// The folder of the spool beside the positions file: `spool` beside `positions.yaml`, else one with the name of the file, since several agents may keep their
-/// positions in one folder.
+/// The spool directory next to the positions file: `spool` for `positions.yaml`, otherwise named after the file, because several agents may
+/// keep their positions in one directory.
 pub(super) fn beside(positions: &Path, disk: &dyn Disk) -> PathBuf {
     let shared = positions.with_file_name("spool");
     let own = with_suffix(positions, ".spool");
@@ -15,7 +15,7 @@ pub(super) fn beside(positions: &Path, disk: &dyn Disk) -> PathBuf {
     if is_usual || (disk.list(&own).is_err() && is_older(positions, &shared, disk)) { shared } else { own }
 }
 
-/// Whether an agent of the first release began the spool at `shared`: it had one name for all.
+/// Whether the spool at `shared` was created by the first release, which used that name for every positions file.
 fn is_older(positions: &Path, shared: &Path, disk: &dyn Disk) -> bool {
     let has_state = |positions: &Path| disk.open(&with_suffix(positions, ".skald")).is_ok();
     disk.list(shared).is_ok() && has_state(positions) && !has_state(&positions.with_file_name(USUAL))

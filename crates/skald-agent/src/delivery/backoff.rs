@@ -2,8 +2,8 @@ use super::config::BackoffConfig;
 use skald_model::seam::Random;
 use std::time::Duration;
 
-/// How long to wait before the `attempt`th try again (from 1): doubling from the shortest to the longest wait, with up to half of it taken off by chance so that
-/// agents that failed together do not come back together. A server that asks for a longer wait gets that.
+/// The delay before retry number `attempt` (from 1): exponential backoff between the configured bounds, minus up to 50% jitter so that
+/// agents that failed together do not retry together. A longer delay requested by the server wins.
 pub(crate) fn wait_before(config: &BackoffConfig, attempt: u32, asked: Option<Duration>, random: &dyn Random) -> Duration {
     let doubled = config.min_period.0.saturating_mul(2u32.saturating_pow(attempt.saturating_sub(1)));
     let longest = doubled.min(config.max_period.0);

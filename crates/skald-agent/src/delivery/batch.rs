@@ -4,20 +4,21 @@ use skald_model::ErrorKind;
 use skald_pipeline::Text;
 use std::error::Error;
 
-/// What one client has to send, in the order in which it was read. Implemented by the spool's reader.
+/// The batches that one client has to send, in read order. Implemented by the spool's reader.
 #[async_trait]
 pub trait BatchSource: Send + 'static {
-    /// The next batch, once there is one; `None` when no more will come. Who waits may stop at any time and ask again.
+    /// Waits for the next batch; `None` at the end. Cancel safe.
     async fn next(&mut self) -> Option<Box<dyn Batch>>;
 }
 
-/// A batch that is to be sent. Many may wait, so it does not hold its entries. One that is dropped without [`Batch::ack`] is sent again by another run.
+/// A handle to a pending batch. It does not hold the entries, because many batches may be waiting. If it is dropped without [`Batch::ack`],
+/// a later run sends it again.
 #[async_trait]
 pub trait Batch: Send + Sync + 'static {
-    /// Number of the group that it was cut in, for the log; ascends.
+    /// The number of its group, for logging. Numbers ascend.
     fn group(&self) -> u64;
 
-    /// Its tenant, where its entries named one.
+    /// The tenant, if the entries set one.
     fn tenant(&self) -> Option<&Text>;
 
     /// Number of entries.
@@ -26,27 +27,26 @@ pub trait Batch: Send + Sync + 'static {
     /// Bytes of their lines and metadata.
     fn line_bytes(&self) -> u64;
 
-    /// Its entries, before it is acknowledged: a push request without the client's external labels, compressed by snappy. Asked for anew with each try after
-    /// a wait, so that what waits takes no memory.
+    /// Reads the entries as a snappy-compressed push request, without the client's external labels. Only valid before the acknowledgement.
+    /// Called again after each backoff, so that waiting batches use no memory.
     async fn payload(&self) -> Result<Bytes, PayloadError>;
 
-    /// Says that nothing of it is to be sent again: its entries were taken, or given up and counted. Batches may be acknowledged in any order.
+    /// Marks the batch as done: its entries were accepted, or dropped and counted. Batches may be acknowledged in any order.
     fn ack(&self);
 }
 
-/// Why the entries of a batch cannot be had.
+/// Why a batch's entries cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PayloadError {
-    /// The spool does not give them now.
+    /// The spool cannot be read at the moment.
     #[error("read a batch from the spool")]
     Unreadable(#[source] Box<dyn Error + Send + Sync>),
-    /// What is there is not what was written.
+    /// The stored data is corrupt.
     #[error("a batch in the spool is damaged: {0}")]
     Damaged(String),
 }
 
 impl PayloadError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Unreadable(_) => ErrorKind::Unavailable,

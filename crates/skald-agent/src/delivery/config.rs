@@ -176,8 +176,8 @@ settings! {
 pub struct ProxyHeaders(pub BTreeMap<String, Vec<Hidden>>);
 
 impl ClientConfig {
-    /// The name, or six hex digits that address, user, tenant and external labels decide. It stays the same while passwords, tokens and limits change, so
-    /// that what the spool knows of the client stays its own.
+    /// The client's name, or else a six-digit hex hash of its URL, user, tenant and external labels. It does not depend on passwords,
+    /// tokens or limits, so the client keeps its place in the spool when those change.
     pub fn id(&self) -> String {
         if let Some(name) = self.name.as_ref().filter(|name| !name.is_empty()) {
             return name.clone();

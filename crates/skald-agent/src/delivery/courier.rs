@@ -19,13 +19,13 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tracing::{error, info, warn};
 
-/// Most requests that a client has in flight, and so most batches that it holds in memory.
+/// Maximum requests in flight per client. This also bounds the batches in memory.
 const IN_FLIGHT_MAX: usize = 8;
 
-/// How often in a row a request may be refused by rate until a smaller one is tried: what is above a tenant's burst is never taken, however long it waits.
+/// Consecutive rate-limit rejections before a smaller request is tried: one that exceeds the tenant's burst size is never accepted.
 const RATE_LIMITED_MAX: u32 = 3;
 
-/// Brings single batches of one client to its server.
+/// Delivers individual batches to one client's server.
 pub(crate) struct Courier {
     name: String,
     tenant: Option<Text>,
@@ -37,33 +37,33 @@ pub(crate) struct Courier {
     pub metrics: ClientMetrics,
     in_flight: Semaphore,
     notices: Notices,
-    /// True when no further request shall begin.
+    /// True once no new request may start.
     stop: watch::Receiver<bool>,
 }
 
-/// How an errand ended.
+/// The outcome of delivering a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// Every entry was taken, or given up and counted.
+    /// Every entry was accepted, or dropped and counted.
     Settled,
-    /// The agent stops; the batch is still to be sent.
+    /// The agent is stopping; the batch is still pending.
     Stopped,
 }
 
-/// What keeps an errand from going on.
+/// Why a delivery cannot continue.
 enum Obstacle {
-    /// It may go on later.
+    /// Retry later.
     Wait(Pause),
-    /// What the spool has of the batch is no push: nobody will ever take it.
+    /// The spooled batch is not a valid push request, so retrying cannot help.
     Damaged(String),
-    /// The agent stops.
+    /// The agent is stopping.
     Stop,
 }
 
-/// Why an errand waits.
+/// Why a delivery backs off.
 struct Pause {
     cause: Cause,
-    /// How long the server asks to wait.
+    /// The delay requested by the server.
     asked: Option<Duration>,
     /// What happened, for the log.
     what: String,
@@ -93,12 +93,12 @@ impl Courier {
         })
     }
 
-    /// Whose batch it is: that of its entries, or else of the client.
+    /// The batch's tenant, or else the client's.
     pub fn tenant_of(&self, batch: &dyn Batch) -> Option<Text> {
         tenant_named_by(batch).cloned().or_else(|| self.tenant.clone())
     }
 
-    /// Sends a batch until all of it is settled, however often that takes.
+    /// Sends a batch, with retries, until every entry is accepted or dropped.
     pub async fn deliver(&self, batch: &dyn Batch) -> Ended {
         let mut errand = Errand::new(batch, self.tenant_of(batch));
         if let Some(problem) = tenant_named_by(batch).and_then(|tenant| TenantId::parse(tenant).err()) {
@@ -124,7 +124,7 @@ impl Courier {
         Ended::Settled
     }
 
-    /// Sends what is left of an errand, request after request.
+    /// Sends the rest of a batch, one request at a time.
     async fn send_all(&self, errand: &mut Errand<'_>) -> Result<(), Obstacle> {
         if errand.next() == Next::Nothing {
             return Ok(());
@@ -159,7 +159,7 @@ impl Courier {
         }
     }
 
-    /// After some refusals by rate in a row, each further one halves what is sent at once.
+    /// After several rate-limit rejections in a row, each further one halves the request size.
     async fn lighten(&self, errand: &mut Errand<'_>) -> Result<(), Obstacle> {
         errand.rate_limited += 1;
         if errand.rate_limited >= RATE_LIMITED_MAX && errand.next_entries() > 1 {
@@ -169,7 +169,7 @@ impl Courier {
         Ok(())
     }
 
-    /// True when no further request shall begin.
+    /// True once no new request may start.
     pub fn stop_signal(&self) -> watch::Receiver<bool> {
         self.stop.clone()
     }
@@ -183,7 +183,7 @@ impl Courier {
         }
     }
 
-    /// The request that is next. A whole batch goes as it stands in the spool where it needs no external labels.
+    /// The next request body. A whole batch that needs no external labels is sent as stored in the spool.
     async fn body(&self, errand: &mut Errand<'_>, next: Next) -> Result<Bytes, Obstacle> {
         let first_try = errand.attempts == 0;
         let body = match next {
@@ -201,7 +201,7 @@ impl Courier {
         Ok(body)
     }
 
-    /// One request; counts what comes of it.
+    /// Sends one request and records its metrics.
     async fn send(&self, errand: &Errand<'_>, body: Bytes) -> Result<Answer, Obstacle> {
         let (began, bytes) = (self.seams.clock.monotonic(), body.len());
         let answered = self.transport.push(errand.tenant.as_deref(), body).await;
@@ -221,7 +221,7 @@ impl Courier {
         }
     }
 
-    /// The batch, taken apart.
+    /// The decoded batch.
     async fn push_of(&self, errand: &mut Errand<'_>) -> Result<Arc<Push>, Obstacle> {
         if let Some(push) = &errand.push {
             return Ok(push.clone());
@@ -255,9 +255,9 @@ impl Courier {
         warn!(client, tenant, group = errand.batch.group(), entries, reason = reason.name(), tries, %error, "entries dropped");
     }
 
-    /// Waits for the next try; false when the agent stops meanwhile.
+    /// Waits before the next attempt. Returns false if the agent stops meanwhile.
     async fn pause(&self, errand: &mut Errand<'_>, pause: &Pause) -> bool {
-        // What waits takes no memory.
+        // Free the decoded batch during the backoff.
         errand.push = None;
         errand.waited_for = Some(pause.cause);
         let wait = wait_before(&self.backoff, errand.attempts, pause.asked, &*self.seams.random);
@@ -286,7 +286,7 @@ impl Courier {
         }
     }
 
-    /// Says what came of an errand, where that is not just what was to be expected.
+    /// Reports a delivery that recovered from a failure or had entries rejected.
     fn report(&self, errand: &Errand<'_>) {
         if let Some(cause) = errand.waited_for.filter(|cause| self.notices.recovered(*cause)) {
             info!(client = self.name, cause = cause.name(), "batches are taken again");
@@ -301,13 +301,13 @@ impl Courier {
     }
 }
 
-/// The tenant that a batch's entries name; an empty name is none.
+/// The tenant set by a batch's entries. An empty name counts as unset.
 fn tenant_named_by(batch: &dyn Batch) -> Option<&Text> {
     batch.tenant().filter(|tenant| !tenant.is_empty())
 }
 
-/// Completes when no further request shall begin.
+/// Completes once no new request may start.
 pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // An error says that nobody is left who could stop us in order.
+    // A dropped sender also means stop, because no signal can follow.
     let _ = stop.wait_for(|stop| *stop).await;
 }

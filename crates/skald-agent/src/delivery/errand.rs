@@ -6,22 +6,22 @@ use skald_pipeline::Text;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A batch on its way, and how far it has come.
+/// The delivery state of one batch.
 pub(crate) struct Errand<'a> {
     pub batch: &'a dyn Batch,
     /// Its tenant, or that of the client.
     pub tenant: Option<Text>,
-    /// Tries in a row without a word about the entries themselves.
+    /// Consecutive attempts that failed for reasons other than the entries.
     pub attempts: u32,
-    /// How often in a row the tenant's rate was the reason.
+    /// Consecutive rate-limit rejections.
     pub rate_limited: u32,
-    /// What it last waited for, unless it was given up then.
+    /// The cause of the last backoff; cleared if the batch is dropped.
     pub waited_for: Option<Cause>,
-    /// The batch taken apart; let go of while it waits.
+    /// The decoded batch; freed during a backoff.
     pub push: Option<Arc<Push>>,
-    /// Which entries are settled, once the batch is not sent as a whole.
+    /// Tracks which entries are done once the batch has been split.
     search: Option<Search>,
-    /// What the server refused, and its last word on that.
+    /// The rejected entries and the server's last error.
     pub refused: Refused,
 }
 
@@ -54,7 +54,7 @@ impl<'a> Errand<'a> {
         }
     }
 
-    /// Number of entries in what is to be sent next.
+    /// Number of entries in the next request.
     pub fn next_entries(&self) -> u64 {
         match self.next() {
             Next::Whole => self.batch.entries(),
@@ -63,13 +63,13 @@ impl<'a> Errand<'a> {
         }
     }
 
-    /// What was sent was taken.
+    /// Records that the last request was accepted.
     pub fn accepted(&mut self) {
-        // A whole that is taken leaves nothing to search in.
+        // An empty search marks the whole batch as done.
         self.search.get_or_insert_with(|| Search::new(Vec::new())).accepted();
     }
 
-    /// What was sent was refused, or too large: gives up what must be, and divides the rest.
+    /// Records that the last request was rejected or too large. Drops the entries at fault and splits the rest.
     pub fn refused(&mut self, push: &Push, too_large: bool) {
         let search = self.search.get_or_insert_with(|| Search::new(push.streams()));
         let given_up = if too_large { search.too_large() } else { search.refused() };
@@ -84,7 +84,7 @@ impl<'a> Errand<'a> {
         self.search.get_or_insert_with(|| Search::new(push.streams())).halve_all();
     }
 
-    /// Gives up all that is not settled: entries and bytes of their lines.
+    /// Drops all pending entries. Returns their number and line bytes.
     pub fn give_up(&mut self) -> (u64, u64) {
         let settled = Search::new(Vec::new());
         self.waited_for = None;

@@ -1,7 +1,7 @@
 use skald_model::quote;
 use std::borrow::Cow;
 
-/// Labels that a client gives to all its streams.
+/// Labels that a client adds to every stream.
 #[derive(Debug)]
 pub(crate) struct ExternalLabels {
     /// Names and quoted values, by name.
@@ -9,7 +9,7 @@ pub(crate) struct ExternalLabels {
 }
 
 impl ExternalLabels {
-    /// `None` when there are none. One without a value is none.
+    /// Ignores labels with empty values. Returns `None` if none is left.
     pub fn new<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<Self> {
         let mut pairs: Vec<_> = labels
             .into_iter()
@@ -24,8 +24,8 @@ impl ExternalLabels {
         (!pairs.is_empty()).then_some(ExternalLabels { pairs })
     }
 
-    /// The labels of a stream (`{a="1", b="2"}`, names ascending) and those of ours whose names it has not. What does not look like labels stays as it is:
-    /// the server shall say what it thinks of it.
+    /// Adds the external labels that a stream's labels (`{a="1", b="2"}`, sorted by name) lack. Malformed input is left unchanged for the
+    /// server to reject.
     pub fn add_to<'a>(&self, labels: &'a [u8]) -> Cow<'a, [u8]> {
         let Some(mut pairs) = str::from_utf8(labels).ok().and_then(read_pairs) else { return Cow::Borrowed(labels) };
         let own = pairs.len();
@@ -43,7 +43,7 @@ impl ExternalLabels {
     }
 }
 
-/// Names and values as they stand, the values with their quotes.
+/// Splits labels into names and values. The values keep their quotes.
 fn read_pairs(labels: &str) -> Option<Vec<(&str, &str)>> {
     let mut rest = labels.strip_prefix('{')?.strip_suffix('}')?;
     let mut pairs = Vec::new();

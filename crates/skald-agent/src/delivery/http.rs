@@ -24,16 +24,16 @@ use reqwest::{Response, StatusCode, Url};
 use secret::{FileError, Files};
 use skald_model::seam::{Seams, Stopped};
 
-/// What we call ourselves: servers and proxies know promtail by the beginning.
+/// Our `User-Agent`. Servers and proxies recognise promtail by the prefix.
 pub(crate) const AGENT: &str = concat!("promtail/3.6.0 skald-agent/", env!("CARGO_PKG_VERSION"));
 /// Most redirects of one request.
 const REDIRECTS_MAX: usize = 5;
-/// Most bytes of an answer that are read: beyond, the connection is given up.
+/// Maximum response size. The connection is dropped if there is more.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// Most characters of an answer that are kept, for the log.
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// Why a request could not be made ready.
+/// Why a request could not be built.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PrepareError {
     #[error(transparent)]
@@ -53,7 +53,7 @@ impl PrepareError {
     }
 }
 
-/// Why the settings of a client give no client.
+/// Why an HTTP client cannot be built from its settings.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BuildError {
     #[error("\"{0}\" is no address")]
@@ -122,7 +122,7 @@ impl HttpTransport {
         Err(TransportError::Redirects(REDIRECTS_MAX))
     }
 
-    /// Where to send the same request instead. Unlike a browser we send it again also after 301 and 302: turned into a GET it would lose the entries.
+    /// The redirect target, if any. Unlike a browser, we repeat the POST after 301 and 302 too: a GET would lose the entries.
     fn redirect(&self, from: &Url, response: &Response) -> Option<Url> {
         let follows = matches!(
             response.status(),
@@ -142,7 +142,7 @@ impl HttpTransport {
         let page = text_of(CONTENT_TYPE).is_some_and(|kind| kind.trim_start().to_ascii_lowercase().starts_with("text/html"));
         let (status, retry_after) = (response.status().as_u16(), text_of(RETRY_AFTER));
         let mut text = Vec::new();
-        // The status says it all: a text that breaks off is not a request that failed.
+        // The status decides the outcome, so a truncated body is not a failure.
         while let Ok(Some(piece)) = response.chunk().await {
             if text.len() + piece.len() > ANSWER_BYTES_MAX {
                 break;
@@ -177,7 +177,7 @@ fn sensitive(value: &str) -> Result<HeaderValue, PrepareError> {
     Ok(value)
 }
 
-/// Whether credentials for one address may go to the other: the same host, and not from an encrypted connection to an open one.
+/// Whether credentials may follow a redirect: only to the same host, and not from HTTPS to HTTP.
 fn keeps_credentials(from: &Url, to: &Url) -> bool {
     from.host_str() == to.host_str() && !(from.scheme() == "https" && to.scheme() == "http")
 }

@@ -8,7 +8,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-/// Most batches that a client has taken from the spool and not settled: some hundred bytes each.
+/// Maximum unacknowledged batches that a client takes from the spool. Each uses a few hundred bytes.
 pub(crate) const READ_AHEAD_MAX: usize = 16_384;
 
 /// Sends all batches of `source` until there are no more, or the agent stops.
@@ -38,7 +38,7 @@ pub(crate) async fn run(courier: Arc<Courier>, mut source: Box<dyn BatchSource>)
 /// The batches of one client that are being sent, and those that wait for their turn.
 struct Lanes<'a> {
     courier: &'a Courier,
-    /// For each tenant with a batch on its way those behind it.
+    /// The queue of each tenant that has a batch in flight.
     queues: HashMap<Option<Text>, VecDeque<Box<dyn Batch>>>,
     running: FuturesUnordered<BoxFuture<'a, (Box<dyn Batch>, Ended)>>,
     pending: usize,
@@ -78,7 +78,7 @@ impl Lanes<'_> {
         }
     }
 
-    /// What was not begun stays in the spool.
+    /// Drops the queued batches. They stay in the spool.
     fn forget_queues(&mut self) {
         let waiting: Vec<_> = self.queues.values_mut().flat_map(|queue| queue.drain(..)).collect();
         waiting.iter().for_each(|batch| self.count(-1, &**batch));

@@ -11,27 +11,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Tenants that have metrics of their own; all further ones share [`OTHER_TENANTS`], for a tenant may come out of a line.
+/// Maximum tenants with their own series, because tenant names can come from log lines. Further ones share [`OTHER_TENANTS`].
 const TENANTS_MAX: usize = 1000;
 /// Stands for tenants beyond [`TENANTS_MAX`].
 const OTHER_TENANTS: &str = "<other>";
-/// Bounds of the durations of requests, in seconds.
+/// Histogram buckets for request durations, in seconds.
 const SECONDS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// Labels of what goes to a server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfHost {
     host: Text,
 }
 
-/// Labels of what is tried again.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfTenant {
     host: Text,
     tenant: String,
 }
 
-/// Labels of what is dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfDrop {
     host: Text,
@@ -45,7 +42,6 @@ struct OfAnswer {
     host: Text,
 }
 
-/// Labels of what waits.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfWait {
     host: Text,
@@ -72,13 +68,13 @@ pub struct DeliveryMetrics {
 /// Why entries are dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DropReason {
-    /// The server will not take them, or not within the tries that are configured.
+    /// The server rejected them, or the configured retries ran out.
     IngesterError,
-    /// The tenant's rate is used up, and the configuration says not to wait, or not so long.
+    /// The tenant is rate limited, and the configuration allows no further retry.
     RateLimited,
-    /// What stood in the spool cannot be read.
+    /// The spooled data is corrupt.
     Damaged,
-    /// A line or label gave a tenant that no server has: it would answer 401 for ever.
+    /// A line or label set an invalid tenant, for which a server would always return 401.
     InvalidTenant,
 }
 
@@ -96,7 +92,7 @@ impl DropReason {
 }
 
 impl DeliveryMetrics {
-    /// Registers them; once in a process.
+    /// Registers the metrics. Call it once per process.
     pub fn register(registry: &mut Registry) -> Arc<Self> {
         let metrics = DeliveryMetrics {
             encoded_bytes: Family::default(),
@@ -132,7 +128,7 @@ impl DeliveryMetrics {
         Arc::new(metrics)
     }
 
-    /// The metrics of one client; what it counts begins with 0.
+    /// The metrics of one client, with its counters initialised to 0.
     pub(crate) fn of_client(self: &Arc<Self>, host: &str, tenant: Option<&str>) -> ClientMetrics {
         let metrics = ClientMetrics { all: self.clone(), host: OfHost { host: host.into() } };
         for counter in [&self.encoded_bytes, &self.sent_bytes, &self.sent_entries] {
@@ -147,14 +143,14 @@ impl DeliveryMetrics {
         metrics
     }
 
-    /// Counts entries that a limit of the agent itself keeps from the client of `host`.
+    /// Counts entries for `host` that the agent's own limits dropped.
     pub(crate) fn dropped_by_agent(&self, host: &str, tenant: &str, reason: &'static str, entries: u64, bytes: u64) {
         let labels = OfDrop { host: host.into(), tenant: self.tenant_label(Some(tenant)), reason };
         self.dropped_bytes.get_or_create(&labels).inc_by(bytes);
         self.dropped_entries.get_or_create(&labels).inc_by(entries);
     }
 
-    /// Counts entries that a limit of the agent itself has cut, by so many bytes.
+    /// Counts entries that the agent's own limits truncated, and the bytes removed.
     pub(crate) fn mutated_by_agent(&self, host: &str, tenant: &str, reason: &'static str, entries: u64, bytes: u64) {
         let labels = OfDrop { host: host.into(), tenant: self.tenant_label(Some(tenant)), reason };
         self.mutated_bytes.get_or_create(&labels).inc_by(bytes);
@@ -207,13 +203,13 @@ impl ClientMetrics {
         self.all.request_duration.get_or_create(&labels).observe(took.as_secs_f64());
     }
 
-    /// So many batches and entries more, or fewer, are to be settled.
+    /// Adjusts the gauges of pending batches and entries.
     pub fn pending(&self, batches: i64, entries: i64) {
         self.all.pending_batches.get_or_create(&self.host).inc_by(batches);
         self.all.pending_entries.get_or_create(&self.host).inc_by(entries);
     }
 
-    /// Counts a tenant as waiting until the guard goes.
+    /// Counts a tenant as waiting until the guard is dropped.
     pub fn waiting(&self, cause: Cause) -> impl Sized + Send + use<> {
         let gauge = self.all.waiting.get_or_create_owned(&self.of_wait(cause));
         gauge.inc();
@@ -225,7 +221,7 @@ impl ClientMetrics {
     }
 }
 
-/// A gauge that stands one higher as long as this lives.
+/// Decrements the gauge when dropped.
 struct Raised(Gauge);
 
 impl Drop for Raised {

@@ -3,10 +3,10 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How often a client says in the log what is in its way.
+/// How often a client logs a persistent failure.
 const NOTICE_EVERY: Duration = Duration::from_secs(30);
 
-/// Keeps the log short while a server is away: of each cause one line in a while, and one when batches are taken again.
+/// Limits logging during an outage to one line per cause and interval, plus one on recovery.
 #[derive(Debug, Default)]
 pub(crate) struct Notices(Mutex<BTreeMap<Cause, Notice>>);
 
@@ -17,7 +17,7 @@ struct Notice {
 }
 
 impl Notices {
-    /// Whether to say it now: then how often it was not said before.
+    /// Records a failure. If it should be logged now, returns how many were suppressed before it.
     pub fn failed(&self, cause: Cause, now: Duration) -> Option<u64> {
         let mut notices = self.0.lock();
         match notices.get_mut(&cause) {
@@ -33,7 +33,7 @@ impl Notices {
         }
     }
 
-    /// A batch was taken after it had waited for this cause: whether to say so.
+    /// Records a success after failures with this cause. Returns whether to log it.
     pub fn recovered(&self, cause: Cause) -> bool {
         self.0.lock().remove(&cause).is_some()
     }

@@ -4,11 +4,11 @@ use prost::encoding::{encode_varint, encoded_len_varint};
 use skald_proto::{WireError, read_push};
 use std::ops::Range;
 
-/// Tags of the fields that are written: streams of a push and labels of a stream have number 1, entries of a stream 2, all with a length.
+/// Tags of length-delimited fields. Field 1 is a push's streams or a stream's labels; field 2 is a stream's entries.
 const FIELD_1: u8 = 1 << 3 | 2;
 const FIELD_2: u8 = 2 << 3 | 2;
 
-/// A push request taken apart, so that any run of its entries can be sent as a push of its own.
+/// A decoded push request. Any range of its entries can be sent as a separate push.
 #[derive(Debug)]
 pub(crate) struct Push {
     /// Labels of each stream.
@@ -24,7 +24,7 @@ struct Entry {
     line_bytes: u64,
 }
 
-/// Why bytes of the spool are not a push.
+/// Why a spooled payload is not a valid push request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PushError {
     #[error("decompress")]
@@ -34,7 +34,7 @@ pub(crate) enum PushError {
 }
 
 impl Push {
-    /// Takes a compressed push request apart.
+    /// Decodes a compressed push request.
     pub fn open(payload: &[u8]) -> Result<Self, PushError> {
         let body = Bytes::from(snap::raw::Decoder::new().decompress_vec(payload)?);
         let mut push = Push { labels: Vec::new(), entries: Vec::new() };
@@ -60,7 +60,6 @@ impl Push {
         self.entries.iter().map(|entry| entry.stream).collect()
     }
 
-    /// Number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }

@@ -1,27 +1,27 @@
 use std::ops::Range;
 
-/// How often a server may refuse parts of one batch before parts are no longer divided. Enough to find some forty bad entries anywhere among thousands.
+/// Rejections per batch after which splitting stops. Enough to find about forty bad entries among thousands.
 const REFUSALS_MAX: u32 = 256;
-/// How often in a row parts may be too large before the rest is given up: halving finds the size of any server's limit in far fewer.
+/// Consecutive "too large" responses after which the rest is dropped. Halving reaches any server's limit in far fewer steps.
 const TOO_LARGE_MAX: u32 = 64;
 /// Parts of one stream with fewer entries are halved without looking at samples first.
 const SAMPLED_FROM: usize = 8;
-/// How many entries of a refused part of one stream must be refused alone before the whole part is given up.
+/// How many sampled entries of a rejected single-stream part must also be rejected before the whole part is dropped.
 const SAMPLES: usize = 4;
-/// Into how many parts a batch is cut at most to be taken at all. More would only cost requests where a tenant is over its rate for long.
+/// Maximum parts for a rate-limited batch. More would only waste requests while a tenant stays over its limit.
 const PARTS_MAX: usize = 64;
 
-/// The search for the entries of a batch that a server refuses, in order within each stream, so that only these are left out.
+/// Bisects a rejected batch so that only the bad entries are dropped. Each stream's order is preserved.
 ///
-/// A refused part is divided between streams while it has several, then between entries. A server may refuse all entries of a stream (they are too old, the
-/// stream has too many labels), and then halving would cost two requests for each entry. So of a larger part of one stream single entries are tried first:
-/// when the first, the last and two between them are all refused, all are taken to be. The number of refusals is bounded; past the bound what is refused is
-/// given up as a whole.
+/// A rejected part is split between streams first, then between entries. A server may reject a whole stream (its entries are too old, or it
+/// has too many labels), and bisection would then cost two requests per entry. So a large single-stream part is sampled first: if the first
+/// entry, the last and two in between are all rejected, the whole part is dropped. The number of rejections is limited; past the limit,
+/// rejected parts are dropped whole.
 #[derive(Debug)]
 pub(crate) struct Search {
     /// Stream of each entry.
     streams: Vec<u32>,
-    /// Not settled yet; the last one is next.
+    /// A stack of pending parts.
     parts: Vec<Part>,
     refusals: u32,
     too_large_in_row: u32,
@@ -30,19 +30,19 @@ pub(crate) struct Search {
 #[derive(Debug)]
 struct Part {
     entries: Range<usize>,
-    /// `Some`: it was refused as a whole, and so were so many of its samples, each alone; those are settled.
+    /// `Some(n)`: the part was rejected, and so were its first `n` samples, which are no longer pending.
     sampled: Option<usize>,
 }
 
 impl Search {
-    /// A search among entries of these streams; the whole is one part.
+    /// Starts with the whole batch as one part. `streams` holds each entry's stream.
     pub fn new(streams: Vec<u32>) -> Self {
         let mut search = Search { parts: Vec::new(), streams, refusals: 0, too_large_in_row: 0 };
         search.add(0..search.streams.len());
         search
     }
 
-    /// What is to be sent next; `None` when every entry is settled.
+    /// The entries to send next; `None` when all are accepted or dropped.
     pub fn next(&self) -> Option<Range<usize>> {
         self.parts.last().map(|part| match part.sampled {
             Some(nth) => single(sample(&part.entries, nth)),
@@ -50,12 +50,12 @@ impl Search {
         })
     }
 
-    /// The entries that are not settled.
+    /// The pending entries.
     pub fn rest(&self) -> impl Iterator<Item = Range<usize>> {
         self.parts.iter().flat_map(|part| gaps(&part.entries, part.sampled.unwrap_or(0)))
     }
 
-    /// What was sent was taken.
+    /// Records that the last request was accepted.
     pub fn accepted(&mut self) {
         self.too_large_in_row = 0;
         if let Some(Part { entries, sampled: Some(nth) }) = self.parts.pop() {
@@ -63,7 +63,7 @@ impl Search {
         }
     }
 
-    /// What was sent was refused: gives the entries that are given up for that.
+    /// Records that the last request was rejected. Returns the entries to drop.
     pub fn refused(&mut self) -> Vec<Range<usize>> {
         self.too_large_in_row = 0;
         self.refusals += 1;
@@ -83,7 +83,7 @@ impl Search {
         }
     }
 
-    /// What was sent was too large: gives the entries that are given up for that.
+    /// Records that the last request was too large. Returns the entries to drop.
     pub fn too_large(&mut self) -> Vec<Range<usize>> {
         self.too_large_in_row += 1;
         let Some(Part { entries, sampled }) = self.parts.pop() else { return Vec::new() };
@@ -100,7 +100,8 @@ impl Search {
         }
     }
 
-    /// What was sent may be more than can be taken at once: from now on no part has more than half as many entries, but those of which samples are tried.
+    /// Limits all parts to half the entries of the last request, which may be more than the server accepts at once. Parts being sampled are
+    /// left alone.
     pub fn halve_all(&mut self) {
         let Some(next) = self.next().filter(|next| next.len() > 1) else { return };
         let len_max = next.len().div_ceil(2).max(self.streams.len().div_ceil(PARTS_MAX));
@@ -114,11 +115,11 @@ impl Search {
         }
     }
 
-    /// Goes on with a part whose first `settled` samples are settled.
+    /// Splits a part around its first `settled` samples, which are done.
     fn divide_at_samples(&mut self, entries: &Range<usize>, settled: usize) {
         let left: Vec<_> = gaps(entries, settled).collect();
         match &*left {
-            // That there is something to refuse is known already.
+            // This range is known to contain a bad entry, so do not send it whole.
             [all] => self.halve(all.clone()),
             several => several.iter().rev().for_each(|gap| self.add(gap.clone())),
         }
@@ -139,7 +140,7 @@ impl Search {
         }
     }
 
-    /// Two parts of about equal length, divided between two streams where there are two.
+    /// Splits `entries` roughly in half, at a stream boundary if there is one.
     fn halve(&mut self, entries: Range<usize>) {
         let middle = entries.start + entries.len() / 2;
         let between_streams = |at: &usize| self.streams[at - 1] != self.streams[*at];
@@ -160,7 +161,7 @@ fn single(at: usize) -> Range<usize> {
     at..at + 1
 }
 
-/// Place of a sample: the first and the last entry are samples, the others lie evenly between.
+/// The index of a sample. Samples are spaced evenly from the first entry to the last.
 fn sample(entries: &Range<usize>, nth: usize) -> usize {
     entries.start + (entries.len() - 1) * nth / (SAMPLES - 1)
 }

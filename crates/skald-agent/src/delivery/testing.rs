@@ -1,4 +1,4 @@
-//! What tests of several files share.
+//! Shared test helpers.
 
 use super::batch::{Batch, BatchSource, PayloadError};
 use super::transport::{Answer, Transport, TransportError};
@@ -35,7 +35,7 @@ pub fn compress(lines: &Lines) -> Bytes {
     snap::raw::Encoder::new().compress_vec(&push.encode_to_vec()).expect("small").into()
 }
 
-/// What a compressed push request holds.
+/// Decodes a compressed push request.
 pub fn read(payload: &[u8]) -> Lines {
     let body = snap::raw::Decoder::new().decompress_vec(payload).expect("compressed");
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text");
@@ -52,7 +52,7 @@ pub fn lines_of(payload: &[u8]) -> Vec<String> {
     read(payload).into_iter().flat_map(|(_, lines)| lines).collect()
 }
 
-/// Batches that a test gives; clones are one source.
+/// A batch source filled by a test. Clones share their state.
 #[derive(Clone, Default)]
 pub struct FakeSource(Arc<Inner>);
 
@@ -104,7 +104,7 @@ impl FakeSource {
         self.0.changed.notify_one();
     }
 
-    /// No more will come.
+    /// Ends the source.
     pub fn close(&self) {
         self.0.state.lock().closed = true;
         self.0.changed.notify_one();
@@ -115,17 +115,17 @@ impl FakeSource {
         self.0.state.lock().damaged = true;
     }
 
-    /// The next so many reads of payloads fail.
+    /// Makes the next `count` payload reads fail.
     pub fn break_reads(&self, count: usize) {
         self.0.state.lock().broken_reads = count;
     }
 
-    /// Groups that were acknowledged, in the order of that.
+    /// The acknowledged groups, in acknowledgement order.
     pub fn acked(&self) -> Vec<u64> {
         self.0.state.lock().acked.clone()
     }
 
-    /// How many batches nobody has asked for.
+    /// The number of batches not yet taken.
     pub fn untouched(&self) -> usize {
         self.0.state.lock().waiting.len()
     }
@@ -201,7 +201,7 @@ pub struct Sent {
 
 type Script = dyn Fn(usize, &Sent) -> Result<Answer, TransportError> + Send + Sync;
 
-/// Answers as a test says, and remembers what was sent.
+/// Returns scripted responses and records the requests.
 pub struct FakeTransport {
     script: Box<Script>,
     pub sent: Mutex<Vec<Sent>>,

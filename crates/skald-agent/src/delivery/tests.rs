@@ -45,7 +45,7 @@ impl Bench {
         self.world.spawner.run_until_idle();
     }
 
-    /// Lets time pass until no client waits for it; gives how much that was.
+    /// Advances the clock until no client is sleeping. Returns the elapsed time.
     fn settle(&mut self) -> Duration {
         if self.delivery.is_none() {
             self.start();

@@ -7,23 +7,23 @@ use std::time::Duration;
 /// Sends one push request, once.
 #[async_trait]
 pub(crate) trait Transport: Send + Sync + 'static {
-    /// Sends a compressed push request for a tenant (none: the header is left out) and gives the answer.
+    /// Sends a compressed push request and returns the response. Without a tenant, the tenant header is omitted.
     async fn push(&self, tenant: Option<&str>, body: Bytes) -> Result<Answer, TransportError>;
 }
 
-/// What a server says to a push.
+/// The response to a push.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub status: u16,
-    /// When to come again, as it stands in the header.
+    /// The raw `Retry-After` header.
     pub retry_after: Option<String>,
-    /// Whether it is a page for people: no log server sends one, whatever stands before it may.
+    /// Whether the body is an HTML page. Log servers never send one, but a proxy in front may.
     pub page: bool,
-    /// The beginning of its text.
+    /// The start of the body.
     pub message: String,
 }
 
-/// Why there is no answer.
+/// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransportError {
     #[error("no answer within {0:?}")]
@@ -38,7 +38,7 @@ pub(crate) enum TransportError {
 }
 
 impl TransportError {
-    /// Why the batch waits then.
+    /// The backoff cause for this error.
     pub fn cause(&self) -> Cause {
         match self {
             Self::TimedOut(_) | Self::Request(_) => Cause::Connection,

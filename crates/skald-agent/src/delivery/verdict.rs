@@ -2,19 +2,18 @@ use super::transport::Answer;
 use skald_model::Timestamp;
 use std::time::Duration;
 
-/// Longest wait that a server can ask for.
+/// Upper limit for `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
-/// What an answer means for what was sent.
+/// What a response means for the entries sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It was taken.
     Accepted,
-    /// Some of it will never be taken.
+    /// Some entries are permanently rejected.
     Refused,
-    /// It is too much for one request.
+    /// The request is too large.
     TooLarge,
-    /// It may be taken later.
+    /// A retry may succeed.
     Later(Cause),
 }
 
@@ -23,15 +22,15 @@ pub(crate) enum Verdict {
 pub(crate) enum Cause {
     /// There was no answer.
     Connection,
-    /// The server has a fault, or no room.
+    /// The server failed or is overloaded.
     Server,
-    /// The tenant sends more than it may.
+    /// The tenant is over its rate limit.
     RateLimited,
-    /// The credentials are not accepted. An operator repairs that, and nothing is lost meanwhile.
+    /// The credentials were rejected. Nothing is lost while an operator fixes them.
     Unauthorized,
-    /// Who answers is not a log server that takes pushes at this address: a wrong address or a wrong rule in a proxy, which an operator repairs.
+    /// The response did not come from a push endpoint. An operator must fix the URL or a proxy rule.
     Misrouted,
-    /// The spool could not be read, or a secret or token be had.
+    /// Reading the spool or a secret, or fetching a token, failed.
     Local,
 }
 
@@ -52,8 +51,8 @@ impl Cause {
 }
 
 impl Answer {
-    /// What the answer means. A page for people is never the word of a log server: a login page with status 200 took nothing, and a proxy's 400 refuses
-    /// a connection, not entries.
+    /// Classifies the response. An HTML page never comes from a log server: a login page with status 200 stored nothing, and a proxy's 400
+    /// rejects the connection, not the entries.
     pub fn verdict(&self) -> Verdict {
         match self.status {
             200..=299 | 400 | 422 if self.page => Verdict::Later(Cause::Misrouted),
@@ -68,7 +67,7 @@ impl Answer {
         }
     }
 
-    /// How long the server asks to wait: seconds, or until a date.
+    /// Parses `Retry-After`, as seconds or a date.
     pub fn retry_after(&self, now: Timestamp) -> Option<Duration> {
         let text = self.retry_after.as_deref()?.trim();
         let asked = match text.parse::<u64>() {

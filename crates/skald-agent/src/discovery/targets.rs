@@ -9,21 +9,21 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use tracing::warn;
 
-/// Most targets that are not read and are shown.
+/// Maximum number of dropped targets shown.
 const DROPPED_MAX: usize = 100;
-/// Reason of a target that another one reads already.
+/// The drop reason for a duplicate target.
 const EXISTS: &str = "exists";
-/// The one label with two underscores that stays: it names the tenant.
+/// Sets the tenant. The only `__` label that is kept.
 const TENANT_LABEL: &str = "__tenant_id__";
 
-/// By which rules the targets of a scrape config are chosen.
+/// The rules that select a scrape config's targets.
 #[derive(Debug, Clone)]
 pub struct Rules {
     /// Its name.
     pub job: String,
     /// Its `relabel_configs`.
     pub relabel: Arc<Relabel>,
-    /// Name of this machine: targets of others are not read.
+    /// This host's name. Targets on other hosts are dropped.
     pub hostname: String,
     /// Encoding of its files.
     pub encoding: Option<String>,
@@ -31,7 +31,7 @@ pub struct Rules {
     pub decompression: Option<Decompression>,
 }
 
-/// A target that is read.
+/// An active target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     /// Labels before relabeling.
@@ -51,14 +51,14 @@ struct Reason {
 }
 
 impl TargetFailures {
-    /// Registers the metric; once a process.
+    /// Registers the metric. Call it once per process.
     pub fn register(registry: &mut prometheus_client::registry::Registry) -> Self {
         let failures = TargetFailures::default();
         registry.register("promtail_targets_failed", "Targets that were found and are not read", failures.0.clone());
         failures
     }
 
-    /// How many there were for a reason.
+    /// The count for `reason`.
     pub fn count(&self, reason: &'static str) -> u64 {
         self.0.get_or_create(&Reason { reason }).get()
     }
@@ -79,7 +79,6 @@ enum Judged {
 }
 
 impl TargetTable {
-    /// Without targets.
     pub fn new(rules: Rules, failures: TargetFailures) -> Self {
         TargetTable { rules, failures, groups: BTreeMap::new() }
     }
@@ -88,7 +87,7 @@ impl TargetTable {
         &self.rules
     }
 
-    /// Replaces the targets of one group; none takes it away.
+    /// Replaces the targets of one group. An empty list removes the group.
     pub fn replace(&mut self, group: &str, targets: Vec<LabelSet>) {
         self.groups.remove(group);
         let mut known: HashSet<Text> = self.read().iter().map(|found| Text::clone(&found.file.key)).collect();
@@ -106,7 +105,7 @@ impl TargetTable {
         }
     }
 
-    /// The targets that are read, each key once.
+    /// The active targets, without duplicate keys.
     pub fn read(&self) -> Vec<&Found> {
         self.split().0
     }
@@ -126,7 +125,7 @@ impl TargetTable {
         not.chain(self.split().1.iter().map(twice)).take(DROPPED_MAX).collect()
     }
 
-    /// Targets that can be read, those whose key comes for the first time and the others.
+    /// Splits the readable targets into the first of each key and the duplicates.
     fn split(&self) -> (Vec<&Found>, Vec<&Found>) {
         let found = self.groups.values().flatten().filter_map(|judged| match judged {
             Judged::Read(found) => Some(found),
@@ -137,7 +136,7 @@ impl TargetTable {
     }
 }
 
-/// A reason as the metric has it, without what went wrong in particular.
+/// The metric label for a reason, without error details.
 fn reason_label(reason: &str) -> &'static str {
     let known = ["dropped", "wrong_host", "no_path"];
     known.into_iter().find(|known| *known == reason).unwrap_or("error")
@@ -176,7 +175,7 @@ impl Rules {
         }
     }
 
-    /// Tells a target from others, in this process and the next.
+    /// Identifies a target, also across restarts.
     fn key(&self, path: &str, exclude: Option<&str>, labels: &LabelSet) -> Text {
         let mut key = String::new();
         for part in [&self.job, path, exclude.unwrap_or_default()] {

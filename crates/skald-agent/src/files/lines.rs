@@ -8,19 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{debug, info, warn};
 
-/// What becomes of the lines of files: the stages of their scrape config, and then the intake.
+/// Passes lines of files through their scrape config's stages to the intake.
 ///
-/// Lines of one run go to the intake in one step with the position behind them, or behind the last before the oldest that a stage holds. What was refused waits in its
-/// file, of which no further line is taken meanwhile.
+/// A run of lines is offered together with the position after it, or the position before the oldest line that a stage still holds. A
+/// refused offer is kept with its file, which accepts no more lines until the offer succeeds.
 pub(super) struct FileLines {
     intake: Arc<dyn Intake>,
     targets: FxHashMap<Text, Target>,
     files: FxHashMap<FileId, File>,
-    /// What is left of files that are not read any more.
+    /// Pending offers of closed files.
     left: Vec<Offer>,
     /// Files with an offer that was refused.
     refused: FxHashSet<FileId>,
-    /// Files of which stages hold something until a certain time.
+    /// Files whose stages hold lines until a deadline.
     holding: FxHashSet<FileId>,
     now: Now,
 }
@@ -35,12 +35,12 @@ struct File {
     job: Arc<FileJob>,
     labels: LabelSet,
     instance: Instance,
-    /// Time of the last line: no other line of the file has it.
+    /// The last line's timestamp, which is unique within the file.
     stamp: Timestamp,
     outbox: Vec<Entry>,
-    /// Behind the last line.
+    /// The position after the last line.
     position: Option<FilePosition>,
-    /// The last that was taken.
+    /// The last position that the intake accepted.
     offered: Option<FilePosition>,
 }
 
@@ -62,7 +62,7 @@ impl FileLines {
         }
     }
 
-    /// Replaces the targets. Where the stages are others now, the old ones let go of what they hold.
+    /// Replaces the targets. If a file's stages changed, the old ones are flushed.
     pub(super) fn set_targets(&mut self, targets: Vec<(Text, LabelSet, Arc<FileJob>)>) {
         self.targets = targets.into_iter().map(|(key, labels, job)| (key, Target { labels, job })).collect();
         for (id, file) in &mut self.files {
@@ -77,7 +77,7 @@ impl FileLines {
         }
     }
 
-    /// Before each round: offers what was refused, and lets go of what stages have held for too long.
+    /// Call this before each round. Retries refused offers and releases held lines whose deadline has passed.
     pub(super) fn begin(&mut self, now: Now) {
         self.now = now;
         let due: Vec<FileId> = self.holding.iter().copied().filter(|id| self.deadline(*id).is_none_or(|at| at <= now.monotonic)).collect();
@@ -93,7 +93,7 @@ impl FileLines {
         }
     }
 
-    /// When a stage wants to let go of something.
+    /// The earliest deadline of any stage.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
         self.holding.iter().filter_map(|id| self.deadline(*id)).min()
     }
@@ -103,7 +103,7 @@ impl FileLines {
         !self.refused.is_empty() || !self.left.is_empty()
     }
 
-    /// Offers for the last time; answers of how many files something was not taken.
+    /// Makes a final offer. Returns the number of files whose offer was refused.
     pub(super) fn end(&mut self) -> usize {
         self.offer_left();
         for id in std::mem::take(&mut self.refused) {
@@ -116,7 +116,7 @@ impl FileLines {
         self.files.get(&id)?.instance.next_deadline()
     }
 
-    /// Offers what came out of the stages of one file, and how far it is read.
+    /// Offers the output of one file's stages, with its position.
     fn offer(&mut self, id: FileId) {
         let Some(file) = self.files.get_mut(&id) else { return };
         match file.instance.next_deadline() {
@@ -145,7 +145,7 @@ impl File {
         Ok(())
     }
 
-    /// Up to where nothing is held.
+    /// The position up to which no stage holds a line.
     fn free_position(&self) -> Option<FilePosition> {
         let mut position = self.position.clone()?;
         if let Some(Mark(held)) = self.instance.oldest_held() {
@@ -158,7 +158,7 @@ impl File {
 impl Lines for FileLines {
     fn opened(&mut self, opened: &OpenedFile<'_>) {
         let Some(target) = self.targets.get(opened.target_key) else {
-            // Targets are set here before they are set there.
+            // Not expected: targets are set here before the tailer gets them.
             warn!(path = %opened.path.display(), "file of an unknown target");
             return;
         };

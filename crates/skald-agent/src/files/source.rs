@@ -36,7 +36,7 @@ impl Source for FileSource {
         SourceStatus { job: self.job.clone(), kind: "file", ready, active, dropped: table.dropped() }
     }
 
-    /// Finds no more targets. The thread that reads them goes on until it is told otherwise: it is not this source's alone.
+    /// Stops discovery. The reader thread is shared with other sources and keeps running.
     fn stop(&self) -> BoxFuture<'static, ()> {
         self.discovering.lock().take();
         futures::future::ready(()).boxed()

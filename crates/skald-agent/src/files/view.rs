@@ -8,7 +8,7 @@ use skald_tail::{FileStatus, Stats};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A look at all files.
+/// A snapshot of all files.
 #[derive(Debug, Clone, Default)]
 pub struct View {
     /// Those that are being read.
@@ -17,12 +17,11 @@ pub struct View {
     pub stats: Stats,
 }
 
-/// Metrics of files, as of the last look at them.
+/// File metrics from the last snapshot.
 #[derive(Clone)]
 pub struct FileMetrics(FileReader);
 
 impl FileMetrics {
-    /// Of the files that `reader` reads.
     pub fn new(reader: FileReader) -> Self {
         FileMetrics(reader)
     }
@@ -34,7 +33,7 @@ impl fmt::Debug for FileMetrics {
     }
 }
 
-/// What one path shows; two targets may read it.
+/// The metrics of one path, which several targets may read.
 #[derive(Default)]
 struct OfPath {
     read: u64,
@@ -47,7 +46,7 @@ impl View {
         let mut paths: BTreeMap<String, OfPath> = BTreeMap::new();
         for file in &self.files {
             let path = paths.entry(file.path.display().to_string()).or_default();
-            // A rotated file is followed under the path that it had.
+            // A rotated file is reported under its old path.
             path.lines += file.lines;
             if !file.gone {
                 path.read = path.read.max(file.offset);

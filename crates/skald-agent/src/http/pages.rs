@@ -1,4 +1,4 @@
-//! The pages for people.
+//! HTML status pages.
 
 use crate::source::{SourceStatus, TargetStatus};
 use skald_pipeline::LabelSet;
@@ -8,7 +8,7 @@ const STYLE: &str = "body{font-family:sans-serif;margin:1em}table{border-collaps
                      td,th{border:1px solid #ccc;padding:.3em;text-align:left;vertical-align:top;word-break:break-all}\
                      .ready{color:#070}.waiting{color:#a00}nav a{margin-right:1em}code{font-size:90%}";
 
-/// `/targets`: what is read.
+/// `/targets`: the active targets.
 pub(super) fn targets(sources: &[SourceStatus]) -> String {
     let mut page = Page::new("Targets");
     for source in sources {
@@ -18,7 +18,7 @@ pub(super) fn targets(sources: &[SourceStatus]) -> String {
     page.end()
 }
 
-/// `/service-discovery`: what was found, and what of it is not read.
+/// `/service-discovery`: all discovered targets, including dropped ones.
 pub(super) fn discovery(sources: &[SourceStatus]) -> String {
     let mut page = Page::new("Service discovery");
     for source in sources {

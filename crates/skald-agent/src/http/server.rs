@@ -8,24 +8,23 @@ use skald_runtime::{ConnectionLimits, HttpServer, ServeError};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
-/// Most connections where the configuration has no bound.
+/// The default connection limit.
 const CONNECTIONS_MAX: usize = 256;
 
-/// Why the agent does not listen.
+/// Why the HTTP server failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     #[error("server.http_listen_address \"{0}\" is no IP address")]
     Address(String),
-    /// The address is taken, not ours or not allowed.
+    /// The address is in use, not local or not permitted.
     #[error(transparent)]
     Listen(#[from] ServeError),
-    /// Its TLS is not right.
+    /// The TLS settings are invalid.
     #[error("server.http_tls_config")]
     Tls(#[from] TlsError),
 }
 
 impl ServerError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Address(_) => ErrorKind::InvalidInput,
@@ -35,7 +34,7 @@ impl ServerError {
     }
 }
 
-/// Serves `router` where `config` says, over TLS if it says so.
+/// Serves `router` on the configured address, with TLS if configured.
 ///
 /// # Errors
 /// See [`ServerError`].
@@ -57,7 +56,7 @@ pub async fn serve(config: &ServerConfig, router: Router, seams: &Seams) -> Resu
     Err(refused.expect("there is an address at least").into())
 }
 
-/// What `config` says of connections, of which there are at most `connections_max` where it has no bound.
+/// The connection limits from `config`. `connections_max` is the default for the number of connections.
 pub fn connection_limits(config: &ServerConfig, connections_max: usize) -> ConnectionLimits {
     let connections_max = if config.http_listen_conn_limit == 0 { connections_max } else { config.http_listen_conn_limit };
     ConnectionLimits {
@@ -68,7 +67,7 @@ pub fn connection_limits(config: &ServerConfig, connections_max: usize) -> Conne
     }
 }
 
-/// The address, or all addresses of the machine: of both families where the system lets one socket hear both, else of the old one.
+/// The addresses to try: the configured one, or else the dual-stack wildcard and then the IPv4 wildcard.
 fn addresses(config: &ServerConfig) -> Result<Vec<SocketAddr>, ServerError> {
     let text = config.http_listen_address.as_str();
     let hosts: Vec<IpAddr> = match text {

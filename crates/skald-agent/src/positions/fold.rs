@@ -6,32 +6,32 @@ use std::sync::Arc;
 
 /// How far all sources have been read, as of one group of the spool.
 ///
-/// Positions of a group mean *what comes before is in this or an earlier group*. So once a group is lost, those of later ones say nothing any more, and the
-/// fold stands still ([`Fold::is_held`]) until a group says that the sources began again from where it stands.
+/// A group's positions mean that everything before them is in this group or an earlier one. So once a group is lost, later positions are
+/// invalid, and the fold stops advancing ([`Fold::is_held`]) until a group marks that the sources restarted from its positions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fold {
-    /// Groups up to this one were taken in.
+    /// The last group applied.
     pub(crate) number: u64,
-    /// Whether positions of groups are not taken in, as a group before them is lost.
+    /// Whether positions are ignored because an earlier group is lost.
     pub(crate) held: bool,
     pub(crate) files: BTreeMap<FileId, KnownFile>,
     /// Whole keys of the positions file (`cursor-…`) and values.
     pub(crate) cursors: BTreeMap<String, String>,
-    /// Offsets of files that nobody has looked at since they were read from a positions file.
+    /// Offsets from a positions file that no reader has updated yet.
     pub(crate) plain: BTreeMap<PathBuf, u64>,
-    /// Keys of targets: thousands of files share a few.
+    /// Interned target keys: thousands of files share a few.
     pub(super) keys: HashSet<Arc<str>>,
 }
 
-/// A file and when its position was told last.
+/// A file's position and when it was last reported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct KnownFile {
     pub(crate) position: FilePosition,
-    /// The group that told it; 0 for one that was read from the disk.
+    /// The group that reported it; 0 if it was loaded from disk.
     pub(crate) told: u64,
 }
 
-/// What a fold takes of a group.
+/// The parts of a group that a fold needs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Updates<'a> {
     pub(crate) number: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Updates<'a> {
 }
 
 impl Fold {
-    /// Takes in the next group. Gives how many are lost before it.
+    /// Applies the next group. Returns the number of groups lost before it.
     pub(crate) fn apply(&mut self, group: Updates<'_>) -> u64 {
         if group.number <= self.number {
             return 0;
@@ -55,7 +55,7 @@ impl Fold {
         lost
     }
 
-    /// Puts a file there as it was read from the disk.
+    /// Inserts a file's position as is.
     pub(crate) fn insert(&mut self, position: FilePosition, told: u64) {
         let mut position = position;
         position.target_key = self.shared_key(position.target_key);
@@ -85,8 +85,8 @@ impl Fold {
         key
     }
 
-    /// Path and offset of each file, as the positions file has one line for a path: of several files under one path the one told last; of several
-    /// readings of one file the one that is furthest behind.
+    /// One offset per path, as the positions file requires. If several files had the same path, the last reported wins. If a file has
+    /// several readers, the one furthest behind wins.
     pub(crate) fn offsets(&self) -> BTreeMap<&Path, u64> {
         let mut newest: BTreeMap<&Path, &KnownFile> = BTreeMap::new();
         for file in self.files.values() {
@@ -102,5 +102,5 @@ impl Fold {
     }
 }
 
-/// Begins the keys of positions that are no files'.
+/// Key prefix for sources other than files.
 pub(crate) const CURSOR: &str = "cursor-";

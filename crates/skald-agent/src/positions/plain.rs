@@ -7,16 +7,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-/// What the file says.
+/// The file's content.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Plain {
-    /// Next unread byte of each file; of a compressed one the number of lines read.
+    /// The next unread byte of each file or, for a compressed file, the number of lines read.
     pub(crate) offsets: BTreeMap<PathBuf, u64>,
     /// Positions of other sources under their whole keys, which begin with `cursor-` or `journal-`.
     pub(crate) cursors: BTreeMap<String, String>,
 }
 
-/// Why the file is not as it should be.
+/// Why the file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlainError {
     #[error("{0}")]
@@ -51,7 +51,7 @@ impl Plain {
     }
 }
 
-/// The file's text. A path that is not UTF-8 cannot stand in it and is left out.
+/// Renders the file. Paths that are not UTF-8 cannot be represented and are omitted.
 pub(crate) fn render<'a>(offsets: impl Iterator<Item = (&'a Path, u64)>, cursors: &BTreeMap<String, String>) -> String {
     let mut lines = BTreeMap::new();
     for (path, offset) in offsets {
@@ -66,7 +66,7 @@ pub(crate) fn render<'a>(offsets: impl Iterator<Item = (&'a Path, u64)>, cursors
     let mut text = String::from("positions:\n");
     for (key, value) in lines {
         text.push_str("  ");
-        // A bare key may have 1024 characters, a quoted one too; longer ones need the form with a question mark.
+        // YAML limits implicit keys to 1024 characters, quoted or not. Longer ones need the explicit `?` form.
         if key.chars().count() > KEY_LEN_MAX {
             text.push_str("? ");
             quote(&mut text, key);
@@ -83,26 +83,26 @@ pub(crate) fn render<'a>(offsets: impl Iterator<Item = (&'a Path, u64)>, cursors
     text
 }
 
-/// What the file shows of a cursor: what stands behind its first line is for those who know more than promtail.
+/// The first line of a cursor. Promtail does not know the rest, so only the sidecar stores it.
 pub(super) fn shown(cursor: &str) -> &str {
     cursor.split_once('\n').map_or(cursor, |(shown, _)| shown)
 }
 
 const KEY_LEN_MAX: usize = 1000;
-/// Most levels of the file, which has two.
+/// Maximum nesting depth. A valid file has two levels.
 const DEPTH_MAX: usize = 8;
 
 fn is_cursor(key: &str) -> bool {
     key.starts_with(CURSOR) || key.starts_with("journal-")
 }
 
-/// Whether a key means itself without quotes, in any reader of YAML.
+/// Whether a key is safe without quotes in any YAML parser.
 fn is_bare(key: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     (key.starts_with('/') || is_cursor(key)) && key.chars().all(plain)
 }
 
-/// In double quotes, with escapes for what a reader of YAML would fold or refuse.
+/// Appends `text` in double quotes, escaping characters that a YAML parser would fold or reject.
 fn quote(out: &mut String, text: &str) {
     out.push('"');
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! The file beside `positions.yaml` (`docs/formats/agent-positions.md`).
+//! The sidecar of `positions.yaml` (`docs/formats/agent-positions.md`).
 
 use super::fold::Fold;
 use serde::{Deserialize, Serialize};
@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 /// Version that this release writes, and the highest that it reads.
 const VERSION: u32 = 1;
 
-/// All that the file says.
+/// The file's content.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Sidecar {
     pub(crate) fold: Fold,
-    /// The last group that each client has, with all before.
+    /// For each client, the group up to which everything is delivered.
     pub(crate) clients: BTreeMap<String, u64>,
-    /// Hashes of what the plain file may hold if nobody else wrote it; `None` stands for no file.
+    /// Hashes that the plain file may have if only we wrote it. `None` means no file.
     pub(crate) plain: Vec<Option<u64>>,
 }
 
@@ -71,7 +71,7 @@ struct PlainEntry {
     offset: u64,
 }
 
-/// 64 bits as text, since many readers of JSON keep only 53 of a number.
+/// A 64-bit number as a string, because many JSON parsers keep only 53 bits.
 #[derive(Clone, Copy)]
 struct Hex(u64);
 
@@ -88,7 +88,7 @@ impl<'de> Deserialize<'de> for Hex {
     }
 }
 
-/// A path: as text, or its bytes where these are no text.
+/// A path as a string, or as bytes if it is not UTF-8.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum PathText {

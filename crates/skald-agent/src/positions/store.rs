@@ -11,7 +11,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How long the position of a file is kept whose path is gone and that nobody reads.
+/// How long to keep the position of a file whose path no longer exists and that is not being read.
 const GONE_KEPT: Duration = Duration::from_secs(3600);
 /// States of the plain file that may be on the disk after failed writes.
 const PLAIN_LEN_MAX: usize = 8;
@@ -21,13 +21,13 @@ pub(crate) struct PositionsStore {
     config: PositionsConfig,
     disk: Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
-    /// What the plain file may hold, by hash.
+    /// Hashes of the plain file's possible contents.
     on_disk: Vec<Option<u64>>,
-    /// Since when the path of a file is gone.
+    /// When each path was first found missing.
     gone_since: BTreeMap<PathBuf, Duration>,
 }
 
-/// What was found at start.
+/// The state loaded at startup.
 pub(crate) struct Loaded {
     pub(crate) fold: Fold,
     pub(crate) clients: BTreeMap<String, u64>,
@@ -42,7 +42,7 @@ impl PositionsStore {
         &self.config
     }
 
-    /// Reads both files. Where somebody else wrote the plain file since, it has the last word.
+    /// Reads both files. If the plain file was changed externally, it takes precedence.
     pub(crate) fn load(&mut self) -> Result<Loaded, PositionsError> {
         let plain_bytes = self.read(&self.config.filename)?;
         let plain = self.parse_plain(plain_bytes.as_deref())?;
@@ -98,7 +98,7 @@ impl PositionsStore {
         let now = self.clock.monotonic();
         fold.files.retain(|_, file| {
             let old = gone.get(file.position.path.as_path()).is_some_and(|since| now.saturating_sub(*since) >= GONE_KEPT);
-            // A file that was told in this life of the process is being read, or will be said to be done.
+            // A file reported since startup is either being read or will be reported as done.
             file.told > 0 || !old
         });
         let present = fold.offsets().into_iter().filter(|(path, _)| !gone.contains_key(*path));
@@ -107,7 +107,8 @@ impl PositionsStore {
         let hash = Some(xxh3_64(text.as_bytes()));
         let is_new = self.on_disk != [hash];
         if is_new {
-            // It stands in the sidecar before it is written, and with what it may fail to replace: else one of the two would look like another's.
+            // Record the new hash in the sidecar before writing the plain file, and keep the old hashes in case that write fails. Otherwise
+            // one of our own versions would look like an external change.
             self.on_disk.retain(|known| *known != hash);
             self.on_disk.push(hash);
             let excess = self.on_disk.len().saturating_sub(PLAIN_LEN_MAX);
@@ -126,7 +127,7 @@ impl PositionsStore {
         self.replace(&self.config.filename, text.as_bytes())?;
         self.on_disk.drain(..self.on_disk.len() - 1);
         if sidecar.plain.contains(&None) {
-            // From now on a file that is not there was removed by somebody.
+            // From now on, a missing plain file means that it was removed externally.
             sidecar.plain.clone_from(&self.on_disk);
             self.replace(&path, &sidecar.render())?;
         }
@@ -141,7 +142,7 @@ impl PositionsStore {
         gone.map(|path| (path.to_owned(), self.gone_since.get(path).copied().unwrap_or(now))).collect()
     }
 
-    /// Puts a file there whole or not at all, and durable.
+    /// Replaces a file atomically and durably.
     fn replace(&self, path: &Path, bytes: &[u8]) -> Result<(), PositionsError> {
         let written = replace(&*self.disk, path, bytes);
         written.map_err(|source| PositionsError::Io { operation: "write", path: path.to_owned(), source })
@@ -162,11 +163,11 @@ fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     disk.sync_dir(path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new(".")))
 }
 
-/// Somebody else wrote the plain file: what it says differently from before counts, and what the spool would add to it does not.
+/// Applies an external change of the plain file. Its changed positions win, and those in the spool are ignored.
 fn overruled(mut fold: Fold, plain: Plain) -> Fold {
     info!("positions file was changed by somebody else and counts as it is");
     let before: BTreeMap<PathBuf, u64> = fold.offsets().into_iter().map(|(path, offset)| (path.to_owned(), offset)).collect();
-    // A path that is no text cannot stand in the plain file, so its absence says nothing.
+    // The plain file cannot hold a non-UTF-8 path, so its absence is not a change.
     let unchanged = |path: &Path| path.to_str().is_none() || plain.offsets.get(path).is_some_and(|offset| before.get(path) == Some(offset));
     fold.files.retain(|_, file| unchanged(&file.position.path));
     let identified: Vec<&Path> = fold.files.values().map(|file| file.position.path.as_path()).collect();

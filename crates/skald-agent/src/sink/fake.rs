@@ -1,4 +1,4 @@
-//! An intake in memory, and parts of sinks over it.
+//! An in-memory intake, and sink parts that use it.
 
 use super::SinkParts;
 use crate::intake::{Intake, NoRoom, PositionUpdate, Ticket};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Keeps what it is given, and has room as a test says.
+/// Records offers. The test controls its capacity.
 pub(crate) struct FakeIntake {
     taken: Mutex<Vec<Entry>>,
     positions: Mutex<Vec<PositionUpdate>>,
@@ -25,7 +25,7 @@ pub(crate) struct FakeIntake {
 }
 
 impl FakeIntake {
-    /// With room for so many entries.
+    /// An intake with room for `room` entries.
     pub(crate) fn with_room(room: usize) -> Arc<Self> {
         Arc::new(FakeIntake {
             taken: Mutex::default(),
@@ -51,7 +51,7 @@ impl FakeIntake {
         std::mem::take(&mut self.taken.lock())
     }
 
-    /// Waits for so many entries, and takes all there are.
+    /// Waits for `count` entries and takes all that have arrived.
     pub(crate) async fn next(&self, count: usize, clock: &dyn Clock) -> Vec<Entry> {
         let mut entries = Vec::new();
         let mut come = self.come.subscribe();

@@ -127,7 +127,7 @@ fn a_stage_that_limits_makes_the_source_pause() {
     }
     assert_eq!(world.intake.len(), 3);
     assert!(clock.monotonic() >= Duration::from_secs(2), "{:?}", clock.monotonic());
-    // One that cannot wait is refused as long as the pause lasts.
+    // A source that cannot wait is refused during the pause.
     assert!(world.push("x", 4).now_or_never().is_none());
     assert_eq!(world.sink.try_push(labels(&[("a", "1")]), Timestamp(7), "y".into(), Vec::new(), None), Err(NoRoom));
 }

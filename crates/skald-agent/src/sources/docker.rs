@@ -1,7 +1,7 @@
-//! Containers of a Docker engine, read by its API.
+//! Reads container logs through the Docker Engine API.
 //!
-//! A task for each engine lists its containers, and again whenever one starts; a task for each container follows its log, from the line on that was the last to be
-//! taken. Containers that have ended are read to their end.
+//! One task per engine lists its containers, and lists them again whenever one starts. One task per container follows its log from the last
+//! processed line. Logs of stopped containers are read to the end.
 
 mod api;
 mod board;
@@ -31,7 +31,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Longest line where the configuration allows no longer ones.
+/// The line size limit, unless a higher one is configured.
 const LINE_BYTES_MAX: usize = 256 << 10;
 
 /// Reads the containers of one or more engines.
@@ -42,7 +42,7 @@ pub struct DockerSource {
     tasks: Tasks,
 }
 
-/// Why an engine cannot be spoken to: its certificates cannot be read or used.
+/// The certificates for an engine are unreadable or invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("docker_sd_configs: engine {host}")]
 pub struct DockerError {
@@ -51,17 +51,16 @@ pub struct DockerError {
 }
 
 impl DockerError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
 }
 
 impl DockerSource {
-    /// Begins to read. An engine that is not there is asked again and again.
+    /// Starts reading. An unreachable engine is retried indefinitely.
     ///
-    /// `cursors` says where containers were read to before, by their keys in the positions file. `max_line_size` is what the configuration allows;
-    /// 0 is nothing in particular.
+    /// `cursors` holds the containers' saved positions, keyed as in the positions file. `max_line_size` is the configured limit, or 0 if
+    /// unset.
     ///
     /// # Errors
     /// See [`DockerError`].

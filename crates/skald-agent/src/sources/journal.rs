@@ -1,7 +1,6 @@
-//! systemd's journal, read by the machine's own `journalctl`.
+//! Reads the systemd journal through the host's `journalctl`.
 //!
-//! The place that is kept is the cursor of the last entry that no stage holds; reading goes on behind it, after a restart of the agent as after one of
-//! journalctl.
+//! The saved position is the cursor of the last entry that no stage holds. Reading resumes after it when the agent or journalctl restarts.
 
 mod config;
 mod entry;
@@ -28,7 +27,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tracing::{debug, warn};
 
-/// Pauses before journalctl is started again.
+/// Backoff before journalctl is restarted.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 const RESTART_PAUSE_MAX: Duration = Duration::from_secs(60);
 
@@ -37,14 +36,14 @@ pub struct JournalSource {
     job: String,
     labels: LabelSet,
     path: String,
-    /// Of the last entry that was taken.
+    /// The cursor of the last processed entry.
     cursor: Arc<Mutex<Option<String>>>,
     is_running: AtomicBool,
     tasks: Tasks,
 }
 
 impl JournalSource {
-    /// Begins to read behind `resume`, a cursor that was kept under the name of the job, unless it is older than `max_age`.
+    /// Starts reading after `resume`, the job's saved cursor, unless it is older than `max_age`.
     ///
     /// # Errors
     /// [`ReaderError`] when journalctl cannot be started. When it ends later, it is started again.
@@ -130,18 +129,18 @@ impl Follower {
         self.sink.flush().await;
     }
 
-    /// Starts journalctl behind the last entry that was taken.
+    /// Starts journalctl after the last processed entry.
     fn begin(&self) -> Result<Reader, ReaderError> {
         let oldest = self.clock.now().minus(self.config.max_age.0);
         let from = match &*self.cursor.lock() {
-            // One without a time is taken at its word.
+            // A cursor without a timestamp is used as is.
             Some(cursor) if cursor_time(cursor).is_none_or(|time| time >= oldest) => StartAt::Behind(cursor.clone()),
             _ => StartAt::Since(oldest),
         };
         Reader::start(&self.query, &from, &*self.spawner)
     }
 
-    /// Takes entries until journalctl ends, and says how many; `None` when the source shall stop.
+    /// Processes entries until journalctl exits. Returns their number, or `None` if the source is stopping.
     async fn follow(&mut self, mut reader: Reader, stop: &Stop) -> Option<u64> {
         let mut taken = 0;
         loop {
@@ -154,7 +153,7 @@ impl Follower {
                 Some(Ok(line)) => {
                     tokio::select! {
                         () = self.take(&line) => taken += 1,
-                        // What is in the sink goes with the flush; its cursor is not offered before.
+                        // The final flush offers what is left in the sink, and only then its cursor.
                         () = stop.told() => return None,
                     }
                 }
@@ -174,7 +173,7 @@ impl Follower {
         Some(taken)
     }
 
-    /// A cursor that journalctl does not understand would be refused for ever.
+    /// Drops a cursor that journalctl rejected, because every restart would fail on it.
     fn forget_refused_cursor(&self, said: &str) {
         let mut cursor = self.cursor.lock();
         if said.contains("cursor") && cursor.is_some() {
@@ -213,7 +212,7 @@ impl Follower {
         self.sink.rest().await;
     }
 
-    /// Waits, and lets go of what stages hold meanwhile; false when the source shall stop.
+    /// Sleeps while releasing held entries at their deadlines. Returns false if the source is stopping.
     async fn wait(&mut self, pause: Duration, stop: &Stop) -> bool {
         let mut over = self.clock.sleep(pause);
         loop {

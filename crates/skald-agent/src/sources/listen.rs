@@ -3,10 +3,10 @@ use skald_model::seam::{Listener, Network};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Why a source does not listen.
+/// Why a source cannot listen.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    /// The text is no address, or its name leads to none.
+    /// The address is invalid or does not resolve.
     #[error("\"{address}\" is not an address to listen on")]
     Address {
         /// As configured.
@@ -14,7 +14,7 @@ pub enum ListenError {
         #[source]
         source: io::Error,
     },
-    /// The address is taken, not ours or not allowed.
+    /// The address is in use, not local or not permitted.
     #[error("cannot listen on {address}")]
     Listen {
         address: String,
@@ -24,7 +24,6 @@ pub enum ListenError {
 }
 
 impl ListenError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Address { .. } => ErrorKind::InvalidInput,
@@ -33,7 +32,7 @@ impl ListenError {
     }
 }
 
-/// Addresses that `host:port` stands for, in the order in which they are to be tried. Without a host: all addresses of the machine.
+/// Resolves `host:port` to the addresses to try, in order. An empty host means all interfaces.
 ///
 /// # Errors
 /// [`ListenError::Address`]
@@ -42,7 +41,7 @@ pub(super) async fn addresses(text: &str) -> Result<Vec<SocketAddr>, ListenError
     let port = |port: &str| port.parse::<u16>().map_err(|error| wrong(io::Error::new(io::ErrorKind::InvalidInput, error)));
     if let Some(any) = text.strip_prefix(':') {
         let port = port(any)?;
-        // Hears both families where the system lets it; some have no IPv6.
+        // Try dual-stack first, then IPv4 for systems without IPv6.
         return Ok(vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()]);
     }
     if let Ok(address) = text.parse() {
@@ -53,7 +52,7 @@ pub(super) async fn addresses(text: &str) -> Result<Vec<SocketAddr>, ListenError
     tokio::net::lookup_host(text).await.map(Iterator::collect).map_err(wrong)
 }
 
-/// Listens on the first of the addresses that `text` stands for which can be had.
+/// Listens on the first address of `text` that can be bound.
 ///
 /// # Errors
 /// See [`ListenError`].

@@ -1,7 +1,7 @@
-//! Pushes of other agents and clients: a listener with Loki's push route and one for plain lines.
+//! Receives pushes from other agents and clients, on Loki's push route and a route for plain lines.
 //!
-//! A push is answered once its entries are on disk. While there is no room it is answered 503, and the client sends it again. A stream with labels that
-//! are none is refused and named; the others of its push are taken.
+//! A push is acknowledged once its entries are on disk. While the intake is full, the response is 503 and the client retries. A stream with
+//! invalid labels is rejected and named in the response; the other streams are accepted.
 
 mod body;
 mod config;
@@ -31,25 +31,24 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Most connections at a time where the configuration sets no other bound; later ones wait to be accepted.
+/// The default connection limit. Further connections wait to be accepted.
 const CONNECTIONS_MAX: usize = 1024;
 
 /// Why a push source did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum PushError {
-    /// The address is none.
+    /// The address is invalid.
     #[error(transparent)]
     Address(#[from] ListenError),
     /// It cannot listen.
     #[error(transparent)]
     Listen(#[from] ServeError),
-    /// Its TLS is not right.
+    /// The TLS settings are invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
 impl PushError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Address(error) => error.kind(),
@@ -59,7 +58,7 @@ impl PushError {
     }
 }
 
-/// A listener for pushes that runs.
+/// A running push listener.
 pub struct PushSource {
     job: String,
     address: SocketAddr,
@@ -70,7 +69,7 @@ pub struct PushSource {
 }
 
 impl PushSource {
-    /// Listens, and takes pushes from then on.
+    /// Starts listening.
     ///
     /// # Errors
     /// See [`PushError`].
@@ -105,7 +104,6 @@ impl PushSource {
         Ok(PushSource { job: job.to_owned(), address, labels, stop_timeout, server: Mutex::new(Some(server)) })
     }
 
-    /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

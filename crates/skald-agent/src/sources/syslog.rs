@@ -1,7 +1,7 @@
 //! Syslog: messages of RFC 5424 and RFC 3164 over TCP, TLS and UDP.
 //!
-//! A message with something wrong in it is kept as far as it can be read. While the intake has no room, connections are not read, so that their senders
-//! wait; datagrams cannot wait and are dropped and counted once their queue is full.
+//! A malformed message is kept as far as it can be parsed. While the intake is full, connections are not read, which blocks their senders.
+//! UDP has no backpressure, so datagrams are dropped and counted once their queue is full.
 
 mod config;
 mod frame;
@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::net::UdpSocket;
 
-/// Bytes of datagrams that the system shall keep for us.
+/// Requested size of the UDP receive buffer.
 const RECEIVE_BUFFER_LEN: usize = 4 << 20;
 
 /// Why a syslog source did not start.
@@ -44,13 +44,12 @@ pub enum SyslogError {
     /// It cannot listen.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// Its TLS is not right.
+    /// The TLS settings are invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
 impl SyslogError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Listen(error) => error.kind(),
@@ -62,7 +61,7 @@ impl SyslogError {
 /// What all senders of a source share.
 struct Shared {
     config: SyslogConfig,
-    /// Of every entry.
+    /// Added to every entry.
     labels: LabelSet,
     sink: SinkParts,
     metrics: SyslogMetrics,
@@ -70,7 +69,7 @@ struct Shared {
     stamps: Stamps,
 }
 
-/// A syslog listener that runs.
+/// A running syslog listener.
 pub struct SyslogSource {
     job: String,
     transport: Transport,
@@ -81,7 +80,7 @@ pub struct SyslogSource {
 }
 
 impl SyslogSource {
-    /// Listens, and takes messages from then on.
+    /// Starts listening.
     ///
     /// # Errors
     /// See [`SyslogError`].
@@ -119,19 +118,18 @@ impl SyslogSource {
         Ok(SyslogSource { job: job.to_owned(), transport, address, tasks, is_listening: AtomicBool::new(true), labels })
     }
 
-    /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 }
 
-/// A socket for datagrams. There is no simulated one: that network has connections only.
+/// Binds a real UDP socket. The simulated network only supports connections.
 async fn bind(text: &str) -> Result<(UdpSocket, SocketAddr), ListenError> {
     let mut refused = io::Error::from(io::ErrorKind::AddrNotAvailable);
     for address in addresses(text).await? {
         match UdpSocket::bind(address).await.and_then(|socket| Ok((socket.local_addr()?, socket))) {
             Ok((address, socket)) => {
-                // The system gives as much of it as it is set to; all of it only helps against bursts.
+                // The kernel caps the size. A smaller buffer only matters during bursts.
                 if let Err(error) = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_LEN) {
                     tracing::debug!(%address, %error, "receive buffer stays as it is");
                 }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 /// How long tasks may take to offer what they have read once they were told to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The tasks of one source: told to stop together, and waited for. A cheap handle.
+/// The tasks of one source, stopped and awaited together. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Tasks {
     spawner: Arc<dyn Spawner>,
@@ -18,7 +18,7 @@ pub(super) struct Tasks {
     running: Arc<watch::Sender<usize>>,
 }
 
-/// Tells a task that it shall stop.
+/// A task's stop signal.
 #[derive(Clone)]
 pub(super) struct Stop(watch::Receiver<bool>);
 
@@ -32,7 +32,7 @@ impl Tasks {
         }
     }
 
-    /// Runs a task until it ends, or has not ended a while after it was told to stop.
+    /// Spawns a task. It is cancelled if it does not end in time after the stop signal.
     pub(super) fn spawn<F: Future<Output = ()> + Send + 'static>(&self, name: &'static str, task: impl FnOnce(Stop) -> F) {
         let running = Running::count(&self.running);
         let (task, stop, clock) = (task(self.stopping()), self.stopping(), Arc::clone(&self.clock));
@@ -49,12 +49,11 @@ impl Tasks {
         self.spawner.spawn(name, bounded.boxed());
     }
 
-    /// What tells a task to stop.
     pub(super) fn stopping(&self) -> Stop {
         Stop(self.stop.subscribe())
     }
 
-    /// Tells all to stop, and waits until they have ended.
+    /// Signals all tasks to stop and waits for them.
     pub(super) fn stop(&self) -> BoxFuture<'static, ()> {
         self.stop.send_replace(true);
         let mut running = self.running.subscribe();
@@ -63,14 +62,14 @@ impl Tasks {
 }
 
 impl Stop {
-    /// Completes once the task shall stop.
+    /// Waits for the stop signal.
     pub(super) async fn told(&self) {
-        // Where the source is gone without a word, nobody can stop its tasks later.
+        // A dropped sender also means stop, because no signal can follow.
         let _ = self.0.clone().wait_for(|stop| *stop).await;
     }
 }
 
-/// Counts a task as long as it runs, also when it panics.
+/// Counts a task until it ends or panics.
 struct Running(Arc<watch::Sender<usize>>);
 
 impl Running {

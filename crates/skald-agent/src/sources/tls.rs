@@ -28,7 +28,7 @@ pub enum Pem<'a> {
 }
 
 impl<'a> Pem<'a> {
-    /// What stands in a configuration as a text or as a file, the text first; `None` when both are empty.
+    /// The inline text, or else the file; `None` if both are empty.
     fn of((text, file): (Option<&'a str>, Option<&'a str>)) -> Option<Self> {
         let set = |text: Option<&'a str>| text.filter(|text| !text.is_empty());
         set(text).map(Pem::Text).or(set(file).map(Pem::File))
@@ -48,15 +48,15 @@ pub struct TlsSettings<'a> {
     /// Certificate and its chain.
     pub certificate: Pem<'a>,
     pub key: Pem<'a>,
-    /// The CA that certificates of clients must come from; without one none is asked for.
+    /// The CA for client certificates. Without it, none is requested.
     pub client_ca: Option<Pem<'a>>,
-    /// Whether a client without a certificate is let in.
+    /// Whether client certificates are optional.
     pub client_may_lack: bool,
     /// Lowest and highest version, each `TLS12` or `TLS13`; empty is any.
     pub versions: (&'a str, &'a str),
 }
 
-/// TLS of one listener as a configuration says it: everything may be missing, PEM comes as a text or as a file.
+/// A listener's unvalidated TLS settings. Everything is optional, and PEM is given inline or as a file.
 #[derive(Debug, Clone, Copy)]
 pub struct TlsParts<'a> {
     /// Certificate and its chain.
@@ -64,14 +64,14 @@ pub struct TlsParts<'a> {
     pub key: (Option<&'a str>, Option<&'a str>),
     /// The CA of clients.
     pub client_ca: (Option<&'a str>, Option<&'a str>),
-    /// Whether a client without a certificate is let in.
+    /// Whether client certificates are optional.
     pub client_may_lack: bool,
     /// Lowest and highest version.
     pub versions: (Option<&'a str>, Option<&'a str>),
 }
 
 impl<'a> TlsSettings<'a> {
-    /// What the parts say, `None` when they say nothing.
+    /// Validates the parts. Returns `None` if TLS is not configured.
     ///
     /// # Errors
     /// [`TlsError::Incomplete`]
@@ -87,7 +87,7 @@ impl<'a> TlsSettings<'a> {
         }
     }
 
-    /// What the TLS block of an HTTP server says, `None` when it says nothing.
+    /// The TLS settings of an HTTP server; `None` if TLS is not configured.
     ///
     /// # Errors
     /// [`TlsError::Incomplete`] and [`TlsError::ClientAuth`].
@@ -109,48 +109,47 @@ impl<'a> TlsSettings<'a> {
         match settings {
             Some(settings) if asks && settings.client_ca.is_none() => Err(TlsError::ClientAuth(format!("{kind} without a client CA"))),
             Some(settings) if asks => Ok(Some(settings)),
-            // A CA that nobody asks for is not used.
+            // The CA is ignored if client certificates are not requested.
             Some(settings) => Ok(Some(TlsSettings { client_ca: None, ..settings })),
             None => Ok(None),
         }
     }
 }
 
-/// Why a listener has no TLS.
+/// Why TLS cannot be set up for a listener.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A certificate without a key, or the other way round.
     #[error("certificate and key are both required")]
     Incomplete,
-    /// A way to ask clients for certificates that there is not, or that lacks something.
+    /// The client auth type is unknown or lacks a required setting.
     #[error("client_auth_type {0} is not supported: there are NoClientCert, VerifyClientCertIfGiven and RequireAndVerifyClientCert")]
     ClientAuth(String),
     /// A file cannot be read.
     #[error("cannot read the {what} from {path}")]
     File {
-        /// What it should hold.
+        /// The expected content.
         what: &'static str,
         path: String,
         #[source]
         source: io::Error,
     },
-    /// It does not hold what it should.
+    /// The PEM data is invalid.
     #[error("the {what} is not PEM that can be used: {why}")]
     Pem {
-        /// What it should be.
+        /// The expected content.
         what: &'static str,
         why: String,
     },
-    /// Certificate and key do not belong together, or are of a kind that is not known.
+    /// The certificate and key do not match, or their type is unsupported.
     #[error("certificate and key cannot be used: {0}")]
     Pair(String),
-    /// The versions leave none over.
+    /// The version range contains no supported version.
     #[error("no version of TLS from \"{0}\" to \"{1}\"; there are TLS12 and TLS13")]
     Versions(String, String),
 }
 
 impl TlsError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Incomplete | Self::ClientAuth(_) | Self::File { .. } | Self::Pem { .. } | Self::Pair(_) | Self::Versions(..) => {
@@ -160,7 +159,7 @@ impl TlsError {
     }
 }
 
-/// What makes TLS of accepted connections.
+/// Builds the TLS acceptor.
 ///
 /// # Errors
 /// See [`TlsError`].
@@ -197,7 +196,7 @@ fn certificates(pem: Pem<'_>, what: &'static str, disk: &dyn Disk) -> Result<Vec
 }
 
 fn versions((lowest, highest): (&str, &str)) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
-    // Older versions than 1.2 are never spoken, so that asking for one of them as the lowest asks for nothing.
+    // We never use versions below 1.2, so an older minimum has no effect.
     let from = match lowest {
         "" | "TLS10" | "TLS11" | "TLS12" => Some(0),
         "TLS13" => Some(1),
@@ -213,14 +212,13 @@ fn versions((lowest, highest): (&str, &str)) -> Result<Vec<&'static SupportedPro
     chosen.map(<[_]>::to_vec).ok_or_else(|| TlsError::Versions(lowest.to_owned(), highest.to_owned()))
 }
 
-/// A network whose listeners speak TLS. Its own connections are those of the network within.
+/// Adds TLS to a network's listeners. Outgoing connections are unchanged.
 pub struct TlsNetwork {
     network: Arc<dyn Network>,
     acceptor: TlsAcceptor,
 }
 
 impl TlsNetwork {
-    /// Listeners of `network`, with TLS by `acceptor`.
     pub fn new(network: Arc<dyn Network>, acceptor: TlsAcceptor) -> Self {
         TlsNetwork { network, acceptor }
     }
@@ -255,7 +253,7 @@ impl Listener for TlsListener {
     }
 }
 
-/// A connection that shakes hands with its first read or write, so that a slow client holds up nobody else.
+/// Does the handshake on the first read or write, so that a slow client does not block others.
 enum TlsConnection {
     Shaking(Box<Accept<Box<dyn Connection>>>),
     Open(Box<TlsStream<Box<dyn Connection>>>),
@@ -266,7 +264,7 @@ impl TlsConnection {
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut TlsStream<Box<dyn Connection>>>>> {
         if let TlsConnection::Shaking(accept) = self {
             let shaken = ready!(Pin::new(&mut **accept).poll(cx));
-            // One that has failed must not be asked again.
+            // A failed handshake must not be polled again.
             *self = TlsConnection::Failed;
             *self = TlsConnection::Open(Box::new(shaken?));
         }

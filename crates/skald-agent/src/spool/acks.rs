@@ -1,11 +1,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What one client has had acknowledged.
+/// One client's acknowledgements.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Acks {
-    /// The last group that was begun.
+    /// The last group started.
     begun: u64,
-    /// Batches of begun groups that are not acknowledged.
+    /// Unacknowledged batches of started groups.
     open: BTreeMap<u64, OpenAcks>,
 }
 
@@ -16,17 +16,17 @@ struct OpenAcks {
 }
 
 impl Acks {
-    /// A client that has groups up to `watermark`.
+    /// Starts with all groups up to `watermark` acknowledged.
     pub(crate) fn at(watermark: u64) -> Self {
         Acks { begun: watermark, open: BTreeMap::new() }
     }
 
-    /// The client has this group and all before it.
+    /// The group up to which everything is acknowledged.
     pub(crate) fn watermark(&self) -> u64 {
         self.open.keys().next().map_or(self.begun, |first| first - 1)
     }
 
-    /// The group is about to be sent; groups that were left out before it are lost, and not waited for.
+    /// Starts sending a group. Any groups skipped before it are lost and not waited for.
     pub(crate) fn begin(&mut self, group: u64, batches: u32, cut_at: i64) {
         self.begun = self.begun.max(group);
         if batches > 0 {
@@ -34,7 +34,7 @@ impl Acks {
         }
     }
 
-    /// A batch has arrived, or was refused for good. Of a batch that is not open it changes nothing.
+    /// Marks a batch as delivered or permanently rejected. Does nothing if it is not pending.
     pub(crate) fn ack(&mut self, group: u64, batch: u32) {
         let Some(open) = self.open.get_mut(&group) else { return };
         open.batches.remove(&batch);
@@ -43,12 +43,12 @@ impl Acks {
         }
     }
 
-    /// Forgets what was begun and not acknowledged: it will be read again.
+    /// Rewinds to the watermark, so that unacknowledged groups are read again.
     pub(crate) fn rewind(&mut self) {
         *self = Acks::at(self.watermark());
     }
 
-    /// When the oldest group was cut that was begun and is not acknowledged.
+    /// The cut time of the oldest group that was started but not acknowledged.
     pub(crate) fn oldest_cut_at(&self) -> Option<i64> {
         self.open.values().next().map(|open| open.cut_at)
     }

@@ -1,4 +1,4 @@
-//! A group as it stands in the spool, and its record (`docs/formats/agent-spool.md`).
+//! A spooled group and its record format (`docs/formats/agent-spool.md`).
 
 use crate::batcher::OpenGroup;
 use crate::intake::PositionUpdate;
@@ -14,14 +14,14 @@ use std::path::PathBuf;
 /// Version that this release writes, and the highest that it reads.
 const VERSION: u32 = 1;
 
-/// What one cut took: batches to send, and how far the sources were read for them.
+/// The result of one cut: the batches to send and the matching source positions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Group {
-    /// Ascends by one.
+    /// Numbers are consecutive.
     pub(crate) number: u64,
-    /// The group before it in the log. Where a reader has seen less, something is lost.
+    /// The previous group in the log. If a reader has not seen it, data was lost.
     pub(crate) previous: u64,
-    /// Whether the sources began again from the acknowledged positions before it.
+    /// Whether the sources restarted from the acknowledged positions before this group.
     pub(crate) resumes: bool,
     pub(crate) cut_at: Timestamp,
     pub(crate) positions: Vec<PositionUpdate>,
@@ -39,7 +39,7 @@ pub(crate) struct StoredBatch {
     pub(crate) payload: Bytes,
 }
 
-/// Why a record of the log is no group.
+/// Why a record cannot be decoded as a group.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecordError {
     #[error("record is no group")]
@@ -48,7 +48,7 @@ pub(crate) enum RecordError {
     Newer(u32),
 }
 
-/// Buffers that are used again for each group.
+/// Buffers reused across groups.
 pub(crate) struct Compressor {
     encoder: snap::raw::Encoder,
     body: Vec<u8>,
@@ -60,7 +60,7 @@ impl Compressor {
         Compressor { encoder: snap::raw::Encoder::new(), body: Vec::new(), compressed: Vec::new() }
     }
 
-    /// Makes the group of what was cut.
+    /// Encodes and compresses the batches of `open`.
     pub(crate) fn group(&mut self, number: u64, previous: u64, cut_at: Timestamp, open: &OpenGroup) -> Group {
         let with_entries = open.batches().iter().filter(|batch| batch.entries > 0);
         let batches = with_entries.map(|batch| {
@@ -85,7 +85,7 @@ impl Compressor {
         Bytes::copy_from_slice(&self.compressed[..len])
     }
 
-    /// Does not keep what one huge group needed.
+    /// Frees excess capacity after a huge group.
     fn shrink(&mut self) {
         const KEPT: usize = 4 << 20;
         self.body.clear();
@@ -96,7 +96,7 @@ impl Compressor {
 }
 
 impl Group {
-    /// Bytes that it takes in memory, about.
+    /// Approximate size in memory, in bytes.
     pub(crate) fn size(&self) -> usize {
         const POSITION_COST: usize = 256;
         self.batches.iter().map(|batch| batch.payload.len()).sum::<usize>() + self.positions.len() * POSITION_COST

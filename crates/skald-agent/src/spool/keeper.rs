@@ -1,4 +1,4 @@
-//! Takes positions of delivered groups in, writes them, and removes what is no longer needed of the log.
+//! Applies and saves the positions of delivered groups, and deletes chunks that are no longer needed.
 
 use super::log::{Chunk, LogReader};
 use super::shared::{Keeper, Shared};
@@ -13,16 +13,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tracing::{error, warn};
 
-/// Why the keeper looks.
+/// What triggered a keeper pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Need {
-    /// It is time.
+    /// A regular sync.
     Sync,
-    /// There is no room for the next group: what is delivered goes, even if its positions cannot be written.
+    /// The next group does not fit. Delivered chunks are deleted even if their positions cannot be saved.
     Room,
 }
 
-/// Looks every `sync_period`, and once more at the end.
+/// Runs a pass every `sync_period` and at shutdown.
 pub(crate) async fn keep_positions(shared: Arc<Shared>) {
     let period = shared.keeper.lock().store.config().sync_period;
     while !*shared.stopping.borrow() {
@@ -33,21 +33,21 @@ pub(crate) async fn keep_positions(shared: Arc<Shared>) {
 }
 
 impl Shared {
-    /// Looks once.
+    /// Runs one pass.
     pub(crate) async fn keep(self: &Arc<Self>, need: Need) {
         let shared = self.clone();
-        // If the job is dropped, the process ends.
+        // The job is only dropped at shutdown.
         run_blocking(&*self.spawner, move || shared.keep_now(need)).map(|_| ()).await;
     }
 
-    /// Blocks on the disk. What fails is tried again next time.
+    /// Blocks on the disk. Failures are retried in the next pass.
     pub(crate) fn keep_now(&self, need: Need) {
         let mut keeper = self.keeper.lock();
         if let Err(error) = self.fold_from_log(&mut keeper.reader) {
             warn!(error = chain(&error), "spool cannot be read to move positions");
         }
         let saved = match self.save(&mut keeper) {
-            // Without its positions, what is delivered would be read and sent again after a crash; without room nothing would be sent at all.
+            // Deleting without saved positions risks duplicates after a crash, but without room nothing would be sent at all.
             Err(_) if need == Need::Room => {
                 self.remove_done(None, need);
                 self.save(&mut keeper)
@@ -63,7 +63,7 @@ impl Shared {
         }
     }
 
-    /// Takes in the groups that all clients have and that are not in memory.
+    /// Applies the delivered groups that are no longer in memory.
     fn fold_from_log(&self, reader: &mut LogReader) -> Result<(), WalError> {
         loop {
             let mut state = self.state.lock();
@@ -80,7 +80,7 @@ impl Shared {
         }
     }
 
-    /// Writes positions and watermarks if they have moved. Gives the group whose positions are on disk.
+    /// Saves the positions and watermarks if they changed. Returns the last group whose positions are on disk.
     fn save(&self, keeper: &mut Keeper) -> Result<u64, PositionsError> {
         let mut state = self.state.lock();
         let (mut fold, clients) = (state.fold().clone(), state.watermarks());
@@ -94,7 +94,7 @@ impl Shared {
         Ok(fold.number)
     }
 
-    /// Removes chunks that all clients have, up to the group `saved` if one is given; the chunk that is written to only where room is needed.
+    /// Removes fully delivered chunks, up to the group `saved` if given. The active chunk is only removed to make room.
     fn remove_done(&self, saved: Option<u64>, need: Need) {
         let mut log = self.log.lock();
         loop {
@@ -110,10 +110,10 @@ impl Shared {
         }
     }
 
-    /// Where sources begin: behind all that was offered so far and is not lost. Blocks on the disk.
+    /// The positions after everything that was offered so far and is not lost. Blocks on the disk.
     pub(crate) fn start_positions(&self) -> Result<StartPositions, WalError> {
         let mut keeper = self.keeper.lock();
-        // Looked at first: what goes from here into the log meanwhile is then met twice, and not never.
+        // Read these first, so that a group that moves into the log meanwhile is seen twice instead of missed.
         let unwritten = self.batcher.unwritten_positions();
         let mut fold = match keeper.recovered.take() {
             Some(recovered) => recovered,

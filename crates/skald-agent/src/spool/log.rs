@@ -1,4 +1,4 @@
-//! Groups in the write-ahead log: a chunk is a generation of it.
+//! Stores groups in the write-ahead log. A chunk is one WAL generation.
 
 use super::group::Group;
 use skald_model::Generation;
@@ -7,10 +7,10 @@ use skald_wal::{Follower, GenerationWriter, Position, Wal, WalError};
 use std::sync::Arc;
 use tracing::{error, warn};
 
-/// Reads of one place that may fail in a row before what lies there counts as lost: a bad sector must not stop everything behind it.
+/// Consecutive failed reads after which the data counts as lost, so that a bad sector does not block everything after it.
 pub(crate) const READS_MAX: u32 = 5;
 
-/// Where a group lies.
+/// A group's location in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) generation: Generation,
@@ -50,7 +50,7 @@ impl LogWriter {
         Ok(Place { generation: writer.generation(), position })
     }
 
-    /// Removes a chunk, also the one that is being written: the next group begins another.
+    /// Removes a chunk. If it is the active one, the next group starts a new chunk.
     pub(crate) fn remove(&mut self, generation: Generation) -> Result<(), WalError> {
         self.writer.take_if(|writer| writer.generation() == generation);
         self.wal.remove_generation(generation)
@@ -66,11 +66,11 @@ impl LogWriter {
 pub(crate) struct LogReader {
     wal: Arc<Wal>,
     follower: Option<Follower>,
-    /// The last group that was read: it is asked for again when a caller has stopped waiting for it, or may not have it yet.
+    /// The last group read. It is requested again if the call was cancelled or the caller could not use it yet.
     seen: Option<(Arc<Group>, Place)>,
     /// Reads that failed in a row.
     failures: u32,
-    /// Up to here the log cannot be read.
+    /// Generations up to this one are skipped as unreadable.
     given_up: Option<Generation>,
 }
 
@@ -79,7 +79,7 @@ impl LogReader {
         LogReader { wal, follower: None, seen: None, failures: 0, given_up: None }
     }
 
-    /// The first group with this number or a higher one. `from` does not descend from call to call; `chunks` are those that may hold it, oldest first.
+    /// The first group numbered `from` or higher. `from` must not decrease between calls. `chunks` are the candidates, oldest first.
     pub(crate) fn next(&mut self, from: u64, chunks: &[Chunk]) -> Result<Option<(Arc<Group>, Place)>, WalError> {
         if let Some(seen) = &self.seen
             && seen.0.number >= from

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
-/// Metrics of the spool, looked up when they are asked for.
+/// Spool metrics, collected at scrape time.
 pub(crate) struct SpoolCollector(pub(crate) Weak<Shared>);
 
 impl Collector for SpoolCollector {

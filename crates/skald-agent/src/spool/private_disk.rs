@@ -3,7 +3,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// A disk whose new files nobody but their owner may read: they hold lines and places of logs.
+/// Creates files that only their owner can read, because they contain log lines and paths.
 pub(crate) struct PrivateDisk(pub(crate) Arc<dyn Disk>);
 
 impl Disk for PrivateDisk {

@@ -19,7 +19,7 @@ use tracing::{error, warn};
 /// Pause after a failed read.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Gives one client the batches that it has not had acknowledged, in the order in which they were cut.
+/// Yields one client's unacknowledged batches in the order they were cut.
 pub struct SpoolReader {
     shared: Arc<Shared>,
     client: Arc<str>,
@@ -27,13 +27,13 @@ pub struct SpoolReader {
     /// The last group that was read.
     pub(super) read: u64,
     waiting: VecDeque<Batch>,
-    /// Keeps the payloads of the batches last given in memory.
+    /// Keeps the payloads of the most recently returned batches in memory.
     current: Option<Arc<Group>>,
 }
 
 /// A batch for one client.
 ///
-/// It does not hold its payload: many may be waited with. One that is dropped without [`Batch::ack`] comes again after the next start.
+/// It does not hold its payload, so many can be queued. If it is dropped without [`Batch::ack`], it is sent again after a restart.
 pub struct Batch {
     shared: Arc<Shared>,
     client: Arc<str>,
@@ -47,13 +47,13 @@ pub struct Batch {
     failures: AtomicU32,
 }
 
-/// Why the payload of a batch cannot be had.
+/// Why a batch's payload cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PayloadError {
     /// The disk failed; another try may help.
     #[error("read the spool")]
     Unreadable(#[source] WalError),
-    /// It is lost: damaged on the disk, or unreadable again and again. Acknowledge the batch and count its entries as lost.
+    /// The payload is corrupt or persistently unreadable. Acknowledge the batch and count its entries as lost.
     #[error("group {0} of the spool is damaged or cannot be read")]
     Lost(u64),
     /// The process is stopping.
@@ -62,7 +62,6 @@ pub enum PayloadError {
 }
 
 impl PayloadError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Unreadable(_) | Self::Stopped => ErrorKind::Unavailable,
@@ -82,7 +81,7 @@ impl SpoolReader {
         SpoolReader { shared, client: client.into(), log, read, waiting: VecDeque::new(), current: None }
     }
 
-    /// The next batch; waits for one. A caller may stop waiting at any time and ask again.
+    /// Waits for the next batch. Cancel safe.
     pub async fn next(&mut self) -> Batch {
         loop {
             if let Some(batch) = self.waiting.pop_front() {
@@ -99,7 +98,7 @@ impl SpoolReader {
         let mut published = published.subscribe();
         loop {
             published.mark_unchanged();
-            // Looked up here first: what is in memory costs no way to another thread.
+            // Check memory first, to avoid switching to a blocking thread.
             let (held, is_published) = {
                 let state = state.lock();
                 (state.held(from), state.published() >= from)
@@ -122,7 +121,7 @@ impl SpoolReader {
 
     async fn find(&self, from: u64) -> Result<Option<Held>, WalError> {
         let (shared, log) = (self.shared.clone(), self.log.clone());
-        // Without a result the process ends.
+        // The job is only dropped at shutdown.
         run_blocking(&*self.shared.spawner, move || shared.group_from(&mut log.lock(), from)).await.unwrap_or(Ok(None))
     }
 
@@ -168,12 +167,11 @@ impl Batch {
         self.number
     }
 
-    /// Tenant that its entries named themselves.
+    /// The tenant, if the entries set one.
     pub fn tenant(&self) -> Option<&Text> {
         self.tenant.as_ref()
     }
 
-    /// Number of entries.
     pub fn entries(&self) -> u64 {
         self.entries
     }
@@ -183,7 +181,7 @@ impl Batch {
         self.line_bytes
     }
 
-    /// The body of its push, snappy-compressed and without labels of the client.
+    /// The snappy-compressed push body, without the client's external labels.
     ///
     /// # Errors
     /// See [`PayloadError`].
@@ -192,7 +190,7 @@ impl Batch {
         if let Some(group) = self.group.upgrade().or_else(held) {
             return Ok(group.batches[self.index as usize].payload.clone());
         }
-        // A group that is in no log stays in memory until all clients have it.
+        // A group that is not in the log stays in memory until it is delivered to all clients.
         let Some(place) = self.place.get().copied() else { return Err(self.lost()) };
         let (shared, number, index) = (self.shared.clone(), self.number, self.index as usize);
         let read = run_blocking(&*self.shared.spawner, move || shared.payload_at(place, number, index)).await;
@@ -209,7 +207,7 @@ impl Batch {
         PayloadError::Lost(self.number)
     }
 
-    /// The client has it, or it was refused for good. Batches may be acknowledged in any order, and more than once.
+    /// Marks the batch as delivered or permanently rejected. Batches may be acknowledged in any order and more than once.
     pub fn ack(&self) {
         self.shared.ack(&self.client, self.number, self.index);
     }

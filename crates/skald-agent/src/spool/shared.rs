@@ -1,4 +1,4 @@
-//! What readers, the writer and the keeper of positions have in common.
+//! State shared by the readers, the writer and the positions keeper.
 
 use super::log::{LogReader, LogWriter, Place};
 use super::state::{Held, State};
@@ -20,15 +20,15 @@ pub(crate) struct Shared {
     pub(crate) wal: Arc<Wal>,
     /// Held while a group is appended, or a chunk removed.
     pub(crate) log: Mutex<LogWriter>,
-    /// Held while positions are taken in from the log, and written. Taken before `log` and `state`.
+    /// Held while positions are applied from the log and saved. Lock it before `log` and `state`.
     pub(crate) keeper: Mutex<Keeper>,
-    /// Bytes that the log may have.
+    /// The log's size limit in bytes.
     pub(crate) size_max: u64,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) spawner: Arc<dyn Spawner>,
-    /// The last group for clients to have.
+    /// The last group visible to clients.
     pub(crate) published: watch::Sender<u64>,
-    /// The last group that all clients have.
+    /// The last group delivered to all clients.
     pub(crate) floor: watch::Sender<u64>,
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) write_failures: AtomicU64,
@@ -36,11 +36,10 @@ pub(crate) struct Shared {
     pub(crate) _lock: Box<dyn Send + Sync>,
 }
 
-/// What keeping positions needs.
 pub(crate) struct Keeper {
     pub(crate) store: PositionsStore,
     pub(crate) reader: LogReader,
-    /// What was written last: the group of the positions and the watermarks of the clients.
+    /// The last saved state: the positions' group number and the clients' watermarks.
     pub(crate) saved: Option<(u64, Vec<u64>)>,
     /// Positions at the end of the log as they were found at start.
     pub(crate) recovered: Option<Fold>,
@@ -55,7 +54,7 @@ impl Shared {
         }
         let (held, chunks, published) = (state.first_held(from), state.chunks_from(from), state.published());
         drop(state);
-        // What lies in the log and is not published is being written, or was not.
+        // An unpublished group in the log is still being written, or its write failed.
         let logged = reader.next(from, &chunks)?.filter(|(group, _)| group.number <= published);
         let is_next = |group: &Group| held.as_ref().is_none_or(|held| group.number < held.group.number);
         Ok(match logged {
@@ -71,7 +70,7 @@ impl Shared {
         Ok(decoded.and_then(|found| found.batches.get(batch).map(|batch| batch.payload.clone())))
     }
 
-    /// Makes a group known to readers; `place` where it is in the log.
+    /// Makes a group visible to readers. `place` is set if it is in the log.
     pub(crate) fn publish(&self, group: Arc<Group>, place: Option<Place>) {
         let number = group.number;
         let mut state = self.state.lock();

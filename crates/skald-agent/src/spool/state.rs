@@ -1,4 +1,4 @@
-//! What the spool knows of its groups and of what clients have. Pure.
+//! The spool's bookkeeping of groups and acknowledgements. No I/O.
 
 use super::acks::Acks;
 use super::group::Group;
@@ -8,14 +8,14 @@ use skald_model::Generation;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 
-/// Bytes of groups on disk that are kept in memory as well, for clients that are not behind.
+/// Size of the memory cache of written groups, for clients that keep up.
 const WINDOW_BYTES: usize = 2 << 20;
 
 /// A group in memory.
 #[derive(Debug, Clone)]
 pub(crate) struct Held {
     pub(crate) group: Arc<Group>,
-    /// Where it lies in the log, once it does.
+    /// Its location in the log, once written.
     pub(crate) place: Arc<OnceLock<Place>>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct State {
     /// Groups in memory: the newest, and those that are not in the log.
     window: BTreeMap<u64, Held>,
     window_bytes: usize,
-    /// The last group that is for clients to have.
+    /// The last group visible to clients.
     published: u64,
     /// The last group in the log.
     logged: u64,
@@ -44,7 +44,7 @@ pub(crate) struct State {
     fold: Fold,
     /// Groups that were found to be lost.
     lost: u64,
-    /// Something after this group was given to a client no more.
+    /// A client had to skip something after this group.
     skipped_after: Option<u64>,
 }
 
@@ -64,7 +64,7 @@ impl State {
         }
     }
 
-    /// From now on these are all clients. A new one is at `known`, or where all have everything.
+    /// Replaces the set of clients. A new one starts at its watermark in `known`, but not before the last group applied to the positions.
     pub(crate) fn set_clients(&mut self, names: &[String], known: &BTreeMap<String, u64>) {
         let floor = self.fold.number;
         let mut before = std::mem::take(&mut self.clients);
@@ -82,7 +82,7 @@ impl State {
         self.published = self.published.max(number);
     }
 
-    /// A published group is in the log.
+    /// Records that a published group was written to the log.
     pub(crate) fn set_logged(&mut self, number: u64, place: Place) {
         if let Some(held) = self.window.get(&number) {
             held.place.get_or_init(|| place);
@@ -110,14 +110,14 @@ impl State {
         self.chunks.iter().filter(|chunk| chunk.last >= from).copied().collect()
     }
 
-    /// What a client has had acknowledged, from its reader's point of view.
+    /// A client's acknowledgements, for its reader.
     pub(crate) fn acks(&mut self, client: &str) -> &mut Acks {
         let floor = self.fold.number;
-        // A client that nobody named counts from the floor on.
+        // An unknown client starts at the floor.
         self.clients.entry(client.to_owned()).or_insert_with(|| Acks::at(floor))
     }
 
-    /// A client has a batch. Gives whether more is with all clients than before.
+    /// Acknowledges a batch. Returns whether the floor advanced.
     pub(crate) fn ack(&mut self, client: &str, group: u64, batch: u32) -> bool {
         let before = self.floor();
         if let Some(acks) = self.clients.get_mut(client) {
@@ -127,12 +127,12 @@ impl State {
         self.floor() > before
     }
 
-    /// The last group that all clients have with all before; without clients nothing moves.
+    /// The group up to which all clients have acknowledged everything. It does not advance without clients.
     pub(crate) fn floor(&self) -> u64 {
         self.clients.values().map(Acks::watermark).min().unwrap_or(self.fold.number)
     }
 
-    /// Takes in what all clients have, as far as it is in memory, and lets go of it.
+    /// Applies the positions of fully delivered groups in memory, and frees those groups.
     pub(crate) fn advance(&mut self) {
         while let Some(held) = self.next_to_fold() {
             self.fold_in(&held.group);
@@ -140,7 +140,7 @@ impl State {
         self.prune();
     }
 
-    /// Takes a group of the log into the positions, if it is what comes next.
+    /// Applies a group's positions, if it is the next one.
     pub(crate) fn fold_in(&mut self, group: &Group) {
         let Group { number, previous, resumes, ref positions, .. } = *group;
         let skipped = self.skipped_after.take_if(|after| number > *after).is_some();
@@ -149,19 +149,19 @@ impl State {
         self.lost += lost.max(u64::from(skipped));
     }
 
-    /// A client could not be given something that comes after the group `number`: positions do not pass it.
+    /// Records that a client skipped data after group `number`, so that positions do not advance past it.
     pub(crate) fn skip_after(&mut self, number: u64) {
         let known = self.skipped_after.get_or_insert(number);
         *known = number.min(*known);
     }
 
-    /// The group that comes next for the fold, if all clients have it and it is in memory. Where others lie in the log before it, those come first.
+    /// The next group to apply, if it is fully delivered and in memory. Earlier groups in the log must be applied first.
     fn next_to_fold(&self) -> Option<Held> {
         let (floor, folded) = (self.floor(), self.fold.number);
         self.first_held(folded + 1).filter(|held| held.group.number <= floor && held.group.previous <= folded)
     }
 
-    /// Lets go of groups in memory that nobody needs there.
+    /// Evicts groups that are not needed in memory.
     fn prune(&mut self) {
         let (folded, floor) = (self.fold.number, self.floor());
         let mut excess = self.window_bytes.saturating_sub(WINDOW_BYTES);
@@ -178,7 +178,7 @@ impl State {
         self.window_bytes -= freed;
     }
 
-    /// The oldest chunk, if all clients have all of it and its positions are taken in.
+    /// The oldest chunk, if it is fully delivered and its positions are applied.
     pub(crate) fn oldest_done(&self) -> Option<Chunk> {
         self.chunks.front().filter(|chunk| chunk.last <= self.fold.number).copied()
     }
@@ -216,7 +216,7 @@ impl State {
         self.clients.iter().map(|(name, acks)| (name.clone(), acks.watermark())).collect()
     }
 
-    /// When the oldest group was cut that a client was given and has not acknowledged.
+    /// The cut time of the oldest group that was started but not acknowledged.
     pub(crate) fn oldest_cut_at(&self) -> Option<i64> {
         self.clients.values().filter_map(Acks::oldest_cut_at).min()
     }

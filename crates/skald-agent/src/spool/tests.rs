@@ -19,7 +19,7 @@ const DIR: &str = "/var/lib/agent/spool";
 const POSITIONS: &str = "/var/lib/agent/positions.yaml";
 const SYNC: Duration = Duration::from_secs(10);
 
-/// Nobody counts.
+/// Ignores losses.
 struct NoLosses;
 
 impl Losses for NoLosses {
@@ -30,7 +30,7 @@ impl Losses for NoLosses {
 /// A line: its source and its number there.
 type Line = (u64, u64);
 
-/// One life of an agent: sources whose lines are numbered, a spool, and clients.
+/// One run of an agent: sources with numbered lines, a spool and clients.
 struct Node {
     world: SimWorld,
     spool: Spool,
@@ -58,7 +58,7 @@ const USUAL: Setup<'_> = Setup { max_size: 1 << 20, clients: &["a"] };
 
 impl Node {
     fn open(world: &SimWorld, setup: &Setup<'_>) -> Result<Node, SpoolError> {
-        // Tasks of an earlier life are dead.
+        // Use a new spawner, without the previous run's tasks.
         let world = SimWorld { spawner: SimSpawner::new(), ..world.clone() };
         let clients: Vec<String> = setup.clients.iter().map(|name| (*name).to_owned()).collect();
         let mut registry = Registry::default();
@@ -89,7 +89,7 @@ impl Node {
         self.settle();
     }
 
-    /// Time for what is open to be cut and written.
+    /// Advances the clock until the open group is cut and written.
     fn cut(&self) {
         self.advance(Duration::from_secs(1));
     }
@@ -116,7 +116,7 @@ impl Node {
         Some(lines)
     }
 
-    /// All that a client is given now.
+    /// Receives all batches available to a client.
     fn receive_all(&mut self, client: usize) -> Vec<Line> {
         std::iter::from_fn(|| self.receive(client)).flatten().collect()
     }

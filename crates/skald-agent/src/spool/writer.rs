@@ -1,4 +1,4 @@
-//! The task that writes groups, one after the other, and makes them known to readers.
+//! The task that writes groups in order and publishes them to readers.
 
 use super::group::{Compressor, Group};
 use super::keeper::Need;
@@ -20,14 +20,14 @@ use tracing::{error, info};
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_LAST: Duration = Duration::from_secs(30);
 
-/// What a record takes in the log beside its bytes, and a new segment with it.
+/// Overhead of a record in the log, including a new segment.
 const RECORD_COST: u64 = 80;
 
 /// Why a group is not in the log.
 enum Obstacle {
     /// The spool has no room for it.
     Full,
-    /// The disk does not take it.
+    /// The write failed.
     Failed(WalError),
 }
 
@@ -82,13 +82,13 @@ impl Shared {
         log.append(&prepared.record).map_err(Obstacle::Failed)
     }
 
-    /// Whether a record fits. When nothing waits for a client, it has to.
+    /// Whether a record fits. If nothing is pending, any record is allowed.
     fn has_room(&self, record_len: usize) -> bool {
         let state = self.state.lock();
         self.wal.bytes() + record_len as u64 + RECORD_COST <= self.size_max || state.floor() >= state.published()
     }
 
-    /// Sees a group through: until it is in the log, or with all clients.
+    /// Retries until the group is in the log or delivered to all clients.
     async fn settle(self: &Arc<Self>, prepared: Prepared, mut written: Result<Place, Obstacle>) {
         let number = prepared.group.number;
         let prepared = Arc::new(prepared);
@@ -120,7 +120,7 @@ impl Shared {
         }
     }
 
-    /// Waits until the log may take a record of this length; meanwhile no offer is taken.
+    /// Waits until a record of this length fits. Offers are refused meanwhile.
     async fn wait_for_room(self: &Arc<Self>, record_len: usize) {
         let mut floor = self.floor.subscribe();
         self.batcher.set_blocked(true);
@@ -135,7 +135,7 @@ impl Shared {
         self.batcher.set_blocked(false);
     }
 
-    /// Whether all clients have the group, and its positions are taken in, before the pause is over.
+    /// Waits up to `pause` for the group to be fully delivered and its positions applied. Returns whether that happened.
     async fn delivered_within(self: &Arc<Self>, number: u64, pause: Duration) -> bool {
         let mut floor = self.floor.subscribe();
         let delivered = pin!(async { floor.wait_for(|floor| *floor >= number).await.is_ok() });

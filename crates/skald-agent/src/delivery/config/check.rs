@@ -7,7 +7,7 @@ use std::fmt::Display;
 const TLS_VERSIONS: [&str; 4] = ["TLS10", "TLS11", "TLS12", "TLS13"];
 
 impl ClientConfig {
-    /// All that is wrong with the settings, each as a sentence that names its key.
+    /// Validates the settings. Each message names its key.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Problems::default();
         problems.url("url", &self.url, &["http", "https"]);
@@ -122,7 +122,7 @@ impl Problems {
         }
     }
 
-    /// A proxy is told the host of the address, which is then the name that the server has for TLS.
+    /// `server_name` replaces the host in the URL, so a proxy would connect to that name.
     fn renamed(&mut self, prefix: &str, proxied: bool, tls: &TlsConfig) {
         self.holds(!proxied || tls.server_name.is_none(), format!("{prefix}tls_config.server_name does not go together with a proxy"));
     }

@@ -8,7 +8,7 @@ use std::fmt;
 #[serde(transparent)]
 pub struct HiddenUrl(pub String);
 
-/// The address with `xxxxx` in the place of a password.
+/// Prints the URL with `xxxxx` instead of the password.
 impl fmt::Display for HiddenUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let authority_at = self.0.find("://").map_or(0, |at| at + 3);
@@ -33,7 +33,7 @@ impl Serialize for HiddenUrl {
     }
 }
 
-/// `headers`: names and values; values are not printed, for some are keys.
+/// `headers`. The values may be secrets and are not printed.
 #[derive(Debug, Clone, PartialEq, Default, Serialize)]
 #[serde(transparent)]
 pub struct SecretHeaders(pub BTreeMap<String, Hidden>);

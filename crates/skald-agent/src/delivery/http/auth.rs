@@ -7,12 +7,12 @@ use base64::engine::general_purpose::STANDARD;
 use reqwest::header::HeaderValue;
 use skald_model::seam::Seams;
 
-/// How a client says who it is.
+/// How a client authenticates.
 pub(crate) enum Auth {
     None,
     /// User and password.
     Basic(Secret, Secret),
-    /// A word and a credential.
+    /// An authorization scheme and its credential.
     Credential(String, Secret),
     /// Tokens of an OAuth 2.0 server.
     Tokens(Box<Tokens>),
@@ -39,7 +39,7 @@ impl Auth {
         }
     }
 
-    /// The header of a request that is sent now.
+    /// The current authorization header.
     pub async fn header(&self, files: &Files) -> Result<Option<HeaderValue>, PrepareError> {
         let text = match self {
             Self::None => return Ok(None),
@@ -50,7 +50,7 @@ impl Auth {
         sensitive(&text).map(Some)
     }
 
-    /// The server did not accept what the header said.
+    /// Call this when the server rejects the credentials.
     pub async fn refused(&self) {
         if let Self::Tokens(tokens) = self {
             tokens.forget().await;
@@ -58,7 +58,7 @@ impl Auth {
     }
 }
 
-/// User and password as the text of a header.
+/// The header value for basic authentication.
 pub(super) fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }

@@ -13,20 +13,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// How often files of certificates are looked at.
+/// How often certificate files are checked for changes.
 const CERTIFICATES_EVERY: Duration = Duration::from_secs(10);
 /// How long a connection may be idle.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// Most idle connections to one host.
 const IDLE_CONNECTIONS_MAX: usize = 8;
 
-/// What decides how connections are made.
 pub(crate) struct ConnectionSettings {
     tls: TlsConfig,
-    /// For connecting; and for the whole answer, where that ends.
+    /// Applies to connecting, and to the whole response unless it is streamed.
     timeout: Duration,
     answers_end: bool,
-    /// A socket of this machine instead of the host of the address.
+    /// A Unix socket to use instead of the URL's host.
     socket: Option<PathBuf>,
     proxy_url: Option<HiddenUrl>,
     no_proxy: Option<String>,
@@ -48,7 +47,7 @@ impl ConnectionSettings {
         }
     }
 
-    /// For answers that come for as long as a server has something to say.
+    /// Settings for streamed responses of unlimited duration.
     pub fn of_reader(config: &ClientConfig, socket: Option<PathBuf>) -> Self {
         ConnectionSettings { answers_end: false, socket, ..Self::of_client(config) }
     }
@@ -67,10 +66,10 @@ impl ConnectionSettings {
     }
 }
 
-/// The connections of one client, which are made anew when the files of its certificates change.
+/// One client's connection pool, rebuilt when its certificate files change.
 pub(crate) struct Connection {
     settings: Arc<ConnectionSettings>,
-    /// The server's name for TLS, where it is not the host of the address; and that host.
+    /// The TLS server name and the URL's host, if the server name is overridden.
     renamed: Option<(String, String)>,
     files: Files,
     clock: Arc<dyn Clock>,
@@ -84,7 +83,7 @@ struct Current {
 }
 
 impl Connection {
-    /// Reads certificates; connects nowhere.
+    /// Reads the certificates. Does not connect yet.
     pub async fn open(settings: ConnectionSettings, url: &Url, seams: &Seams, files: Files) -> Result<Self, BuildError> {
         let material = Material::read(&settings.tls, &files).await?;
         let renamed = settings.tls.server_name.clone().filter(|_| url.scheme() == "https").zip(url.host_str().map(str::to_owned));
@@ -94,7 +93,7 @@ impl Connection {
         Ok(Connection { settings, renamed, files, clock: seams.clock.clone(), current })
     }
 
-    /// The client for a request that is sent now.
+    /// The current HTTP client, after reloading the certificates if a check is due.
     pub async fn client(&self) -> Client {
         if self.is_due() {
             self.look_at_certificates().await;
@@ -102,17 +101,17 @@ impl Connection {
         self.current.lock().client.clone()
     }
 
-    /// Where a request to `url` is sent: TLS takes the server's name from the address.
+    /// The URL to request for `url`. Its host is replaced by any configured server name, because TLS takes the name from the URL.
     pub fn address(&self, url: &Url) -> Url {
         let mut address = url.clone();
         if let Some((name, _)) = self.renamed_for(url) {
-            // A name that was checked with the configuration is a host.
+            // The name was validated with the configuration, so this cannot fail.
             let _ = address.set_host(Some(name));
         }
         address
     }
 
-    /// The `Host` of a request to `url`, where [`Connection::address`] is another.
+    /// The `Host` header for `url`, if [`Connection::address`] replaces its host.
     pub fn host_header(&self, url: &Url) -> Option<String> {
         self.renamed_for(url)?;
         let host = url.host_str()?;
@@ -135,7 +134,7 @@ impl Connection {
         due
     }
 
-    /// Certificates that cannot be read, or do not fit each other, leave those before in use: they may be half replaced.
+    /// Reloads the certificates. If they are unreadable or do not match, the old ones stay in use: a rotation may be half done.
     async fn look_at_certificates(&self) {
         let fresh = match Material::read(&self.settings.tls, &self.files).await {
             Ok(material) if material == self.current.lock().material => return,
@@ -153,7 +152,7 @@ impl Connection {
     }
 }
 
-/// Away from the runtime, for the system's authorities are many and stand in files.
+/// Builds the client on a blocking thread, because loading the system's CAs reads many files.
 async fn build(
     settings: &Arc<ConnectionSettings>,
     renamed: &Option<(String, String)>,
@@ -192,7 +191,7 @@ fn build_now(settings: &ConnectionSettings, renamed: Option<(String, String)>, m
 /// The proxies of the configuration, or those of the environment if it says so.
 fn proxies(settings: &ConnectionSettings, environment: &dyn Fn(&str) -> Option<String>) -> Result<Vec<Proxy>, BuildError> {
     let headers = proxy_headers(&settings.proxy_headers)?;
-    // A lone star stands for all hosts; the client would take it for all names, and not for addresses.
+    // A lone `*` means all hosts, but the HTTP client would apply it to names only, not to IP addresses.
     let for_none = |except: &Option<String>| except.as_deref().is_some_and(|list| list.split(',').any(|item| item.trim() == "*"));
     let finish =
         |proxy: Proxy, except: Option<String>| proxy.headers(headers.clone()).no_proxy(except.as_deref().and_then(NoProxy::from_string));
@@ -224,7 +223,7 @@ fn proxy_headers(headers: &ProxyHeaders) -> Result<HeaderMap, BuildError> {
     Ok(map)
 }
 
-/// Finds the host of the address under the name that the server has for TLS.
+/// Resolves the TLS server name to the addresses of the URL's host.
 struct Renamed {
     name: String,
     host: String,
@@ -234,7 +233,7 @@ impl Resolve for Renamed {
     fn resolve(&self, name: Name) -> Resolving {
         let asked = if name.as_str() == self.name { self.host.clone() } else { name.as_str().to_owned() };
         Box::pin(async move {
-            // An IPv6 address stands in brackets in an address of the web alone.
+            // The brackets around an IPv6 address are URL syntax.
             let host = asked.trim_start_matches('[').trim_end_matches(']').to_owned();
             let found: Vec<_> = tokio::net::lookup_host((host, 0)).await?.collect();
             Ok(Box::new(found.into_iter()) as Addrs)

@@ -6,10 +6,10 @@ use reqwest::Url;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, USER_AGENT};
 use skald_model::seam::Seams;
 
-/// The headers by which a server knows us: those of the configuration, and credentials.
+/// The configured headers and credentials.
 pub(super) struct Identity {
     headers: HeaderMap,
-    /// Values of `http_headers` that stand in files.
+    /// Values of `http_headers` that are read from files.
     file_headers: Vec<(HeaderName, Secret)>,
     auth: Auth,
     files: Files,
@@ -23,7 +23,7 @@ impl Identity {
         Ok(Identity { headers, file_headers, auth, files: files.clone() })
     }
 
-    /// The headers of a request that is sent now.
+    /// The current request headers.
     pub async fn headers(&self) -> Result<HeaderMap, PrepareError> {
         let mut headers = self.headers.clone();
         for (name, value) in &self.file_headers {
@@ -36,13 +36,13 @@ impl Identity {
         Ok(headers)
     }
 
-    /// The server did not accept who we say we are.
+    /// Call this when the server rejects the credentials.
     pub async fn refused(&self) {
         self.auth.refused().await;
     }
 }
 
-/// Headers whose values do not change, and those that stand in files.
+/// Returns the static headers and those that are read from files.
 fn fixed_headers(config: &ClientConfig) -> Result<(HeaderMap, Vec<(HeaderName, Secret)>), BuildError> {
     let (mut headers, mut in_files) = (HeaderMap::new(), Vec::new());
     let name_of = |name: &str| HeaderName::from_bytes(name.as_bytes()).map_err(|_| BuildError::Header(name.to_owned()));

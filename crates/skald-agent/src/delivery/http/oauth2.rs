@@ -14,10 +14,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-/// How long before its end a token is no longer used.
+/// How long before its expiry a token is replaced.
 const EARLY: Duration = Duration::from_secs(10);
 
-/// Why there is no token.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenError {
     #[error(transparent)]
@@ -42,12 +41,12 @@ impl TokenError {
     }
 }
 
-/// Gets tokens by the grant of client credentials, and keeps the last one while it lives.
+/// Fetches tokens with the client credentials grant and caches each until it expires.
 pub(crate) struct Tokens {
     url: Url,
     id: String,
     secret: Secret,
-    /// What is asked for, as a form.
+    /// The form-encoded token request.
     form: String,
     connection: Connection,
     files: Files,
@@ -60,11 +59,11 @@ pub(crate) struct Tokens {
 
 struct Token {
     header: String,
-    /// By the monotonic clock; `None` lives until it is refused.
+    /// Expiry on the monotonic clock. `None` means valid until rejected.
     ends: Option<Duration>,
 }
 
-/// What a token server says. Some write the number as a text.
+/// A token response. Some servers send `expires_in` as a string.
 #[derive(Deserialize)]
 struct TokenAnswer {
     access_token: String,
@@ -96,7 +95,7 @@ impl Tokens {
         })
     }
 
-    /// The header of a request, with a token that lives.
+    /// The authorization header, with an unexpired token.
     pub async fn header(&self) -> Result<String, TokenError> {
         let mut token = self.token.lock().await;
         let now = self.clock.monotonic();
@@ -107,13 +106,13 @@ impl Tokens {
         Ok(token.insert(fresh).header.clone())
     }
 
-    /// The last token was refused: the next request gets another.
+    /// Drops a rejected token, so that the next request fetches a new one.
     pub async fn forget(&self) {
         *self.token.lock().await = None;
     }
 
-    /// Servers differ in where they look for the credentials: a server that refuses them in the header is asked once more with them in the form, and from
-    /// then on if that helps.
+    /// Servers expect the credentials either in the header or in the form. If one way is rejected, tries the other and keeps it if it
+    /// works.
     async fn fetch(&self, now: Duration) -> Result<Token, TokenError> {
         let in_form = self.credentials_in_form.load(Ordering::Relaxed);
         match self.ask(in_form, now).await {
@@ -174,7 +173,7 @@ fn read_token(text: &[u8], now: Duration) -> Option<Token> {
         serde_json::Value::String(text) => text.trim().parse().ok(),
         other => other.as_f64().filter(|seconds| *seconds >= 0.0).map(|seconds| seconds as u64),
     });
-    // No lifetime, and one of 0, say nothing.
+    // A missing or zero lifetime means that the expiry is unknown.
     let lifetime = seconds.filter(|seconds: &u64| *seconds > 0).map(Duration::from_secs);
     let ends = lifetime.map(|lifetime| now.saturating_add(lifetime.saturating_sub(EARLY.min(lifetime / 2))));
     Some(Token { header: format!("{kind} {}", answer.access_token), ends })

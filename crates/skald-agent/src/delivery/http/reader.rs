@@ -10,7 +10,7 @@ use skald_model::seam::Seams;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Asks a server that is set up as a client is.
+/// Sends GET requests with a client's connection settings.
 pub(crate) struct HttpReader {
     base: Url,
     identity: Identity,
@@ -18,7 +18,7 @@ pub(crate) struct HttpReader {
 }
 
 impl HttpReader {
-    /// Reads certificates; connects nowhere yet. With a socket of this machine the host of the address is a mere name.
+    /// Reads the certificates. Does not connect yet. With a Unix socket, the URL's host is only a placeholder.
     pub async fn open(config: &ClientConfig, socket: Option<PathBuf>, seams: &Seams) -> Result<Self, BuildError> {
         let files = Files::new(seams);
         let base = Url::parse(&config.url.0).map_err(|_| BuildError::Url(config.url.clone()))?;
@@ -27,7 +27,7 @@ impl HttpReader {
         Ok(HttpReader { base, identity, connection })
     }
 
-    /// Sends a request for `path`, below the address of the server. Without a timeout an answer may take as long as it likes.
+    /// Gets `path`, relative to the base URL. Without `timeout`, the response may stream indefinitely.
     pub async fn get(&self, path: &str, query: &[(&str, &str)], timeout: Option<Duration>) -> Result<Response, TransportError> {
         let mut url = self.base.clone();
         url.set_path(&format!("{}/{path}", self.base.path().trim_end_matches('/')));

@@ -4,10 +4,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Longest file of a secret or of certificates.
+/// Maximum size of a secret or certificate file.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// A text that stands in the configuration or in a file, which is read anew each time: a secret can be replaced while the agent runs.
+/// A secret, inline or in a file. The file is read on every use, so the secret can be rotated while the agent runs.
 #[derive(Debug, Clone)]
 pub(crate) enum Secret {
     Inline(String),
@@ -15,12 +15,12 @@ pub(crate) enum Secret {
 }
 
 impl Secret {
-    /// The text itself, or the file, or nothing.
+    /// The inline text takes precedence over the file.
     pub fn of(text: Option<&Hidden>, file: Option<&String>) -> Option<Self> {
         text.map(|text| Secret::Inline(text.0.clone())).or_else(|| file.cloned().map(Secret::File))
     }
 
-    /// The text now; of a file without the blanks around it.
+    /// The current value. File content is trimmed.
     pub async fn read(&self, files: &Files) -> Result<String, FileError> {
         match self {
             Self::Inline(text) => Ok(text.clone()),

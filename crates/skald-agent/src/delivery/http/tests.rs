@@ -33,7 +33,7 @@ async fn push(transport: &HttpTransport) -> Answer {
     transport.push(None, body()).await.unwrap_or_else(|error| panic!("{}", skald_runtime::chain(&error)))
 }
 
-/// What a client of these settings sends.
+/// The request that a client with these settings sends.
 async fn sent(more: &str) -> Request {
     let server = Server::start(|_| Reply::status(204)).await;
     let transport = open(&format!("url: {}/push\n{more}", server.url())).await;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// Why certificates and keys cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A text or file is no PEM of the kind.
+    /// The text or file is not PEM of the expected kind.
     #[error("{what} is not PEM")]
     Pem {
         /// Key of the configuration.
@@ -21,7 +21,7 @@ pub enum TlsError {
     /// There is no certificate in it.
     #[error("{0} holds no certificate")]
     Empty(&'static str),
-    /// Certificate and key do not fit, or are of a kind that is not supported.
+    /// The certificate and key do not match, or their type is unsupported.
     #[error("use the certificates")]
     Use(#[from] rustls::Error),
 }
@@ -53,7 +53,7 @@ async fn text_or_file(text: Option<&String>, file: Option<&str>, files: &Files) 
     }
 }
 
-/// What our side of a connection offers and demands.
+/// Builds the rustls client configuration.
 pub(super) fn client_config(config: &TlsConfig, material: &Material) -> Result<ClientConfig, TlsError> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone()).with_protocol_versions(&versions(config))?;
@@ -84,8 +84,8 @@ fn versions(config: &TlsConfig) -> Vec<&'static SupportedProtocolVersion> {
     versions
 }
 
-/// The authorities that are configured and no others; without any those of the system, and those of the public web where the system has none (an empty
-/// container image).
+/// The configured CAs only, if there are any. Otherwise the system's, or the bundled public roots if it has none (as in an empty container
+/// image).
 fn roots(material: &Material) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     match &material.ca {
@@ -110,7 +110,7 @@ fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'st
     if certificates.is_empty() { Err(TlsError::Empty(what)) } else { Ok(certificates) }
 }
 
-/// `insecure_skip_verify`: takes any certificate, whose key the server must still have.
+/// `insecure_skip_verify`: accepts any certificate. The server must still prove that it has the key.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 

@@ -1,7 +1,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// What a search did with a server that takes a request only if it holds no bad entry.
+/// The result of a search against a server that rejects any request with a bad entry.
 #[derive(Debug, Default, PartialEq)]
 struct Found {
     taken: Vec<usize>,
@@ -24,7 +24,7 @@ fn run(streams: &[u32], bad: impl Fn(usize) -> bool) -> Found {
     found
 }
 
-/// The entries of `lens.len()` streams of so many entries.
+/// The stream of each entry, for streams with the given lengths.
 fn streams(lens: &[usize]) -> Vec<u32> {
     lens.iter().enumerate().flat_map(|(stream, len)| std::iter::repeat_n(stream as u32, *len)).collect()
 }
@@ -152,7 +152,7 @@ proptest! {
         settled.sort_unstable();
         prop_assert_eq!(settled, (0..streams.len()).collect::<Vec<_>>());
         prop_assert!(found.taken.iter().all(|at| !bad.contains(at)));
-        // Four bad samples may give up the good entries of a short stream between them; fewer never do.
+        // Four bad samples can cause the good entries between them to be dropped; fewer cannot.
         if bad.len() < SAMPLES {
             prop_assert!(found.given_up.iter().all(|at| bad.contains(at)));
         }

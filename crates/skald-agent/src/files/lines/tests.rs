@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const ID: FileId = FileId(7);
 
-/// Shows each offer as its lines and the position behind them.
+/// Records each offer as its lines and the position after them.
 #[derive(Default)]
 struct Recorder {
     offers: Mutex<Vec<String>>,
@@ -108,13 +108,13 @@ impl World {
         world
     }
 
-    /// The beginning of a round, so much later.
+    /// Advances the clock by `later` and starts a round.
     fn round(&mut self, later: Duration) {
         self.now += later;
         self.lines.begin(Now { wall: Timestamp(self.now.as_nanos() as i64), monotonic: self.now });
     }
 
-    /// A run of lines with what it comes to; those that were not taken are the file's next ones.
+    /// Emits a run of lines and returns the responses. Refused lines remain unread.
     fn run(&mut self, lines: &[&str]) -> Vec<Flow> {
         let mut flows = Vec::new();
         for line in lines {

@@ -1,4 +1,4 @@
-//! What an engine answers, as far as it is looked at.
+//! The parts of the engine's responses that we use.
 
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ pub(super) struct NetworkSettings {
     pub networks: BTreeMap<String, Endpoint>,
 }
 
-/// A container's end of a network.
+/// A container's endpoint in a network.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Endpoint {
@@ -111,7 +111,7 @@ pub(super) struct Actor {
 }
 
 impl Container {
-    /// Whether more may be written than there is.
+    /// Whether the container may still write to its log.
     pub(super) fn is_running(&self) -> bool {
         matches!(self.state.as_str(), "running" | "restarting" | "paused")
     }

@@ -1,4 +1,4 @@
-//! What is known of each container of one engine.
+//! The state of each container of one engine.
 
 use super::frames::Stream;
 use super::labels::STREAM_LABEL;
@@ -10,7 +10,7 @@ use skald_pipeline::LabelSet;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-/// Most targets that are shown of those not read.
+/// Maximum number of dropped targets shown.
 const DROPPED_SHOWN_MAX: usize = 100;
 
 /// Labels of the lines of one container.
@@ -18,12 +18,12 @@ const DROPPED_SHOWN_MAX: usize = 100;
 pub(super) struct Labels {
     /// Before relabeling.
     pub(super) discovered: LabelSet,
-    /// Behind it, by stream; `None` where it drops them.
+    /// After relabeling, per stream; `None` if the stream is dropped.
     streams: [Option<LabelSet>; 2],
 }
 
 impl Labels {
-    /// Those of the first target of which relabeling keeps anything, for a line is to be read once; else of the first.
+    /// Picks the first target that survives relabeling, so that each line is read once. Falls back to the first target.
     pub(super) fn choose(targets: Vec<LabelSet>, sink: &SinkParts) -> Self {
         let mut all = targets.into_iter().map(|target| Labels::of(target, sink)).peekable();
         let first = all.peek().cloned().unwrap_or_default();
@@ -60,12 +60,12 @@ struct Known {
 enum Reading {
     /// A task reads it.
     Now {
-        /// Whether it has started once more meanwhile.
+        /// Whether the container restarted meanwhile.
         again: bool,
     },
-    /// There is more than what was read, or may be.
+    /// There may be unread lines.
     Due,
-    /// It had ended, and was read to its end.
+    /// The container has stopped and its log is fully read.
     Ended,
 }
 
@@ -81,7 +81,7 @@ pub(super) struct Assignment {
 pub(super) struct Board(Arc<Mutex<BTreeMap<String, Known>>>);
 
 impl Board {
-    /// Takes in a container that was listed; gives what is to be done, when it is to be read and nobody does.
+    /// Records a listed container. Returns an assignment if it needs a reader and has none.
     pub(super) fn see(&self, id: &str, labels: Labels, is_running: bool, start: impl FnOnce() -> Place) -> Option<Assignment> {
         let mut board = self.0.lock();
         let known = board.entry(id.to_owned()).or_insert_with(|| Known { labels: Arc::default(), place: start(), reading: Reading::Due });
@@ -98,26 +98,26 @@ impl Board {
         Some(Assignment { id: id.to_owned(), labels: Arc::clone(&known.labels), place: known.place.clone() })
     }
 
-    /// Containers that nobody reads and that are not listed: they may be gone, or not pass the filters for now.
+    /// Containers that are neither being read nor listed. They may be removed, or just not match the filters at the moment.
     pub(super) fn unlisted(&self, listed: &HashSet<&str>) -> Vec<String> {
         let board = self.0.lock();
         let idle = board.iter().filter(|(_, known)| !matches!(known.reading, Reading::Now { .. }));
         idle.map(|(id, _)| id.clone()).filter(|id| !listed.contains(id.as_str())).collect()
     }
 
-    /// A container is no more.
+    /// Forgets a removed container.
     pub(super) fn forget(&self, id: &str) {
         self.0.lock().remove(id);
     }
 
-    /// A container has started: it may have ended again before it is listed.
+    /// Records a start event. The container may stop again before it is listed.
     pub(super) fn started(&self, id: &str) {
         if let Some(known) = self.0.lock().get_mut(id) {
             known.restart();
         }
     }
 
-    /// Any container may have started.
+    /// Treats every container as possibly restarted.
     pub(super) fn any_started(&self) {
         self.0.lock().values_mut().for_each(Known::restart);
     }
@@ -127,14 +127,14 @@ impl Board {
         self.0.lock().get(id).map(|known| Arc::clone(&known.labels))
     }
 
-    /// A container was read up to here.
+    /// Records a container's position.
     pub(super) fn read_to(&self, id: &str, place: &Place) {
         if let Some(known) = self.0.lock().get_mut(id) {
             known.place.clone_from(place);
         }
     }
 
-    /// Nobody reads a container any more.
+    /// Records that a container's reader has finished.
     pub(super) fn ended(&self, id: &str) {
         if let Some(known) = self.0.lock().get_mut(id) {
             let again = known.reading == Reading::Now { again: true };
@@ -142,7 +142,7 @@ impl Board {
         }
     }
 
-    /// What is read, and what relabeling drops.
+    /// Appends the active targets and those dropped by relabeling.
     pub(super) fn show(&self, host: &str, active: &mut Vec<TargetStatus>, dropped: &mut Vec<TargetStatus>) {
         for (id, known) in &*self.0.lock() {
             let labels = &known.labels;

@@ -4,7 +4,7 @@ use crate::delivery::config::{OAuth2Config, ProxyHeaders, TlsConfig};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Port of an engine whose address names none.
+/// The default port of an engine.
 const ENGINE_PORT: u16 = 2375;
 
 settings! {
@@ -62,7 +62,7 @@ settings! {
 }
 
 impl DockerSdConfig {
-    /// What is wrong with it, each with the key.
+    /// Validates the settings. Each message names its key.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if self.host.is_empty() {
@@ -82,7 +82,7 @@ impl DockerSdConfig {
         problems
     }
 
-    /// How the engine is spoken to, in the words of clients.
+    /// The connection settings as a client configuration.
     pub(super) fn client(&self) -> ClientConfig {
         ClientConfig {
             url: HiddenUrl(self.address().map_or_else(|| "http://docker".to_owned(), |(url, _)| url)),
@@ -101,12 +101,12 @@ impl DockerSdConfig {
         }
     }
 
-    /// The socket that the engine listens on, if it is one of this machine.
+    /// The engine's Unix socket, if it uses one.
     pub(super) fn socket(&self) -> Option<PathBuf> {
         self.address().and_then(|(_, socket)| socket)
     }
 
-    /// The filters as the engine wants them.
+    /// The filters in the API's format.
     pub(super) fn filters(&self) -> BTreeMap<&str, Vec<&str>> {
         let mut filters: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for filter in &self.filters {

@@ -12,18 +12,18 @@ use skald_model::seam::Seams;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Longest that an engine may take for an answer that ends.
+/// Timeout for responses that are not streamed.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
-/// Most bytes of such an answer.
+/// Maximum size of such a response.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// Most bytes of an event.
 const EVENT_BYTES_MAX: usize = 1 << 20;
-/// Most bytes of a refusal that are kept.
+/// Maximum bytes kept of an error body.
 const REFUSAL_BYTES_MAX: usize = 300;
-/// Containers that do not run any more and are read at the same time.
+/// Maximum stopped containers read concurrently.
 const ENDED_READ_MAX: usize = 4;
 
-/// Why an engine does not answer as it should.
+/// Why a request to the engine failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EngineError {
     #[error("ask the engine")]
@@ -41,12 +41,12 @@ pub(super) enum EngineError {
 }
 
 impl EngineError {
-    /// Whether the engine knows no such thing.
+    /// Whether the engine returned 404.
     pub(super) fn is_gone(&self) -> bool {
         matches!(self, Self::Status { status: 404, .. })
     }
 
-    /// Whether it answers, and will not answer otherwise when asked again.
+    /// Whether this is a 4xx response, which a retry will not change.
     pub(super) fn is_refusal(&self) -> bool {
         matches!(self, Self::Status { status: 400..500, .. })
     }
@@ -57,15 +57,15 @@ pub(super) struct Engine {
     http: HttpReader,
     /// Whether the configured address has the version of the API already.
     has_version: bool,
-    /// `v1.47/`, as the engine last said; empty where it says nothing.
+    /// The API version prefix, such as `v1.47/`; empty if the engine reports none.
     version: Mutex<String>,
     filters: String,
-    /// Leave to read a container that has ended: there may be thousands.
+    /// Permits for reading stopped containers, of which there may be thousands.
     pub(super) ended: Semaphore,
 }
 
 impl Engine {
-    /// Connects nowhere yet.
+    /// Does not connect yet.
     pub(super) async fn open(config: &DockerSdConfig, seams: &Seams) -> Result<Self, BuildError> {
         let http = HttpReader::open(&config.client(), config.socket(), seams).await?;
         let filters = serde_json::to_string(&config.filters()).expect("texts can be written");
@@ -73,14 +73,14 @@ impl Engine {
         Ok(Engine { http, has_version, version: Mutex::default(), filters, ended: Semaphore::new(ENDED_READ_MAX) })
     }
 
-    /// Asks which version of the API the engine speaks, to name it in each request from now on: engines are to refuse requests that name none.
+    /// Fetches the engine's API version for use in later requests, because unversioned requests are deprecated.
     pub(super) async fn greet(&self) -> Result<(), EngineError> {
         if self.has_version {
             return Ok(());
         }
         let version = match accepted(self.http.get("_ping", &[], Some(ANSWER_TIMEOUT)).await?).await {
             Ok(answer) => answer.headers().get("api-version").and_then(|version| version.to_str().ok()).map(str::to_owned),
-            // What stands before the engine lets only some requests through.
+            // A proxy in front of the engine may allow only some endpoints.
             Err(error) if error.is_refusal() => None,
             Err(error) => return Err(error),
         };
@@ -93,12 +93,11 @@ impl Engine {
         accepted(self.http.get(&path, query, timeout).await?).await
     }
 
-    /// All containers that pass the filters, those that do not run among them.
+    /// All containers that match the filters, including stopped ones.
     pub(super) async fn containers(&self) -> Result<Vec<Container>, EngineError> {
         self.json("containers/json", &[("all", "true"), ("filters", &self.filters)]).await
     }
 
-    /// All networks.
     pub(super) async fn networks(&self) -> Result<Vec<Network>, EngineError> {
         self.json("networks", &[]).await
     }
@@ -108,14 +107,14 @@ impl Engine {
         self.json(&format!("containers/{id}/json"), &[]).await
     }
 
-    /// The log of a container from a second on; with `follow` until the container ends.
+    /// A container's log from the Unix second `since`. With `follow`, it streams until the container stops.
     pub(super) async fn logs(&self, id: &str, since: i64, follow: bool) -> Result<Response, EngineError> {
         let (since, follow) = (since.to_string(), if follow { "true" } else { "false" });
         let query = [("follow", follow), ("stdout", "true"), ("stderr", "true"), ("timestamps", "true"), ("since", &since)];
         self.get(&format!("containers/{id}/logs"), &query, None).await
     }
 
-    /// Tells of each container that starts from now on.
+    /// Subscribes to container start events.
     pub(super) async fn events(&self) -> Result<Events, EngineError> {
         let query = [("filters", r#"{"event":["start"],"type":["container"]}"#)];
         let response = self.get("events", &query, None).await?;
@@ -135,14 +134,14 @@ impl Engine {
     }
 }
 
-/// Containers that start, as they do.
+/// A stream of container start events.
 pub(super) struct Events {
     response: Response,
     buffer: Vec<u8>,
 }
 
 impl Events {
-    /// The id of the next container; `None` once the engine tells no more. A caller may stop waiting.
+    /// The id of the next container to start; `None` when the stream ends. Cancel safe.
     pub(super) async fn next(&mut self) -> Result<Option<String>, EngineError> {
         loop {
             if let Some(end) = memchr(b'\n', &self.buffer) {
@@ -162,7 +161,7 @@ impl Events {
     }
 }
 
-/// The next bytes of a log; `None` at its end. A caller may stop waiting.
+/// The next chunk of a log; `None` at the end. Cancel safe.
 pub(super) async fn next_chunk(response: &mut Response) -> Result<Option<bytes::Bytes>, EngineError> {
     response.chunk().await.map_err(broken)
 }
@@ -173,7 +172,7 @@ async fn accepted(mut response: Response) -> Result<Response, EngineError> {
         return Ok(response);
     }
     let mut text = Vec::new();
-    // The status says most of it: a text that breaks off is enough.
+    // The status matters most, so a truncated body is good enough.
     while let Ok(Some(chunk)) = response.chunk().await {
         text.extend_from_slice(&chunk);
         if text.len() >= REFUSAL_BYTES_MAX {
@@ -185,7 +184,7 @@ async fn accepted(mut response: Response) -> Result<Response, EngineError> {
     Err(EngineError::Status { status: status.as_u16(), message })
 }
 
-/// `1.47`
+/// Whether `text` looks like `1.47`.
 fn is_version(text: &str) -> bool {
     text.split('.').count() == 2 && text.split('.').all(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
 }

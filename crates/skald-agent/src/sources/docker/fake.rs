@@ -1,4 +1,4 @@
-//! A Docker engine of containers that write what a test says.
+//! A fake Docker engine whose containers are controlled by a test.
 #![allow(clippy::disallowed_methods, reason = "a server of tests has a real socket")]
 
 use axum::body::Body;
@@ -43,7 +43,7 @@ struct Content {
     /// How often all connections were broken.
     breaks: u64,
     is_away: bool,
-    /// Beginnings of paths that are refused.
+    /// Path prefixes that are rejected.
     refused: Vec<&'static str>,
 }
 
@@ -92,7 +92,7 @@ impl FakeEngine {
         self.change(|state| change(state.containers.entry(id.to_owned()).or_default()));
     }
 
-    /// Starts a container, a new one if there is none of the name.
+    /// Starts a container, creating it if needed.
     pub(super) fn run(&self, id: &str, is_terminal: bool) {
         self.change(|state| {
             let container = state.containers.entry(id.to_owned()).or_default();
@@ -101,7 +101,7 @@ impl FakeEngine {
         });
     }
 
-    /// A container writes; a text without a line break is the piece of a line.
+    /// Appends to a container's log. Text without a line break is a partial line.
     pub(super) fn write(&self, id: &str, stream: u8, at: i64, text: &str) {
         self.container(id, |container| container.log.push((stream, at, text.to_owned())));
     }
@@ -118,7 +118,7 @@ impl FakeEngine {
         self.change(|state| state.containers.remove(id));
     }
 
-    /// Breaks all connections; while the engine is away it serves nobody.
+    /// Breaks all connections. While `is_away` is set, the engine serves no requests.
     pub(super) fn go_away(&self, is_away: bool) {
         self.change(|state| {
             state.breaks += 1;
@@ -198,7 +198,7 @@ async fn logs(State(engine): State<Shared>, Path(id): Path<String>, Query(query)
             *next += 1;
             if *at >= since {
                 let piece = piece(is_terminal, *stream, *at, text);
-                // Whoever reads sees no borders of frames.
+                // Chunk boundaries deliberately differ from frame boundaries.
                 waiting.extend(piece.chunks(13).map(Bytes::copy_from_slice));
             }
         }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Pauses before a container is asked for its log again.
+/// Backoff before a container's log is requested again.
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
@@ -50,7 +50,7 @@ impl Follower {
     pub(super) async fn run(mut self, stop: Stop) {
         tokio::select! {
             () = self.follow() => {}
-            // What is in the sink goes with the flush.
+            // The flush below offers whatever is left in the sink.
             () = stop.told() => {}
         }
         self.sink.flush().await;
@@ -80,7 +80,7 @@ impl Follower {
         }
     }
 
-    /// Reads what there is to read, and says whether the container has ended and that was all.
+    /// Reads the available log. Returns true if the container has stopped and its log is fully read.
     async fn read_once(&mut self) -> Result<bool, EngineError> {
         let engine = Arc::clone(&self.tools.engine);
         let detail = ticking(&mut self.sink, engine.inspect(&self.id)).await?;
@@ -96,7 +96,7 @@ impl Follower {
         Ok(true)
     }
 
-    /// Takes the lines that are new, of all there are or of all that come.
+    /// Reads the log, optionally following it, and processes the lines not seen before.
     async fn read(&mut self, follow: bool, is_terminal: bool) -> Result<(), EngineError> {
         let engine = Arc::clone(&self.tools.engine);
         self.labels = self.tools.board.labels(&self.id).unwrap_or_else(|| Arc::clone(&self.labels));
@@ -143,7 +143,7 @@ impl Follower {
     }
 }
 
-/// Waits for `work`, and lets go of what stages hold meanwhile.
+/// Awaits `work` while releasing held entries at their deadlines.
 async fn ticking<T>(sink: &mut EntrySink, work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     loop {

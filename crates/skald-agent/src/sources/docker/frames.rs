@@ -1,7 +1,7 @@
-//! From the bytes of a container's log to its lines.
+//! Decodes a container's log stream into lines.
 //!
-//! Each piece that a container wrote begins with its time. Where it has no terminal, each piece is a frame with a header that names the stream; where it has one, pieces
-//! follow each other bare. A line longer than 16 KiB comes in several pieces with one time, of which the last alone ends with a line break.
+//! Each piece of output starts with its timestamp. Without a TTY, each piece is a frame whose header names the stream; with a TTY, there is
+//! no framing. A line longer than 16 KiB comes in several pieces with the same timestamp, and only the last ends with a line break.
 
 use memchr::memchr;
 use skald_model::Timestamp;
@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 /// Bytes of a long line in one piece.
 const PIECE_BYTES: usize = 16 << 10;
-/// Most bytes of a time and the space behind it.
+/// Maximum length of a timestamp and the space after it.
 const STAMP_BYTES_MAX: usize = 48;
 
 /// Where a line was written to.
@@ -36,13 +36,13 @@ pub(super) struct Line {
     pub stream: Stream,
     pub timestamp: Timestamp,
     pub text: String,
-    /// Whether its end was left out, as it was too long.
+    /// Whether the line was truncated.
     pub is_cut: bool,
-    /// The time of the earliest line that is not whole yet: reading must begin no later to have it.
+    /// The timestamp of the earliest incomplete line. Reading must resume no later than this.
     pub begun: Option<Timestamp>,
 }
 
-/// Why bytes are not a log.
+/// Why a log stream cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FrameError {
     #[error("the answer is not in frames")]
@@ -51,12 +51,12 @@ pub(super) enum FrameError {
     Engine(String),
 }
 
-/// Takes the bytes of a log as they come. What it holds is bounded by two lines.
+/// An incremental decoder. It buffers at most two lines.
 #[derive(Debug)]
 pub(super) struct Decoder {
-    /// The header of the frame, as far as it came; `None` where there are no frames.
+    /// The frame header received so far; `None` for an unframed stream.
     header: Option<Header>,
-    /// What came of the piece.
+    /// The piece received so far.
     piece: Piece,
     joiners: [Joiner; 2],
     line_max: usize,
@@ -72,7 +72,7 @@ struct Header {
     left: usize,
 }
 
-/// The frame or line that comes, up to a bound.
+/// The incoming frame or line, up to a size limit.
 #[derive(Debug, Default)]
 struct Piece {
     bytes: Vec<u8>,
@@ -80,7 +80,7 @@ struct Piece {
 }
 
 impl Decoder {
-    /// For lines of up to `line_max` bytes; of longer ones the rest is left out.
+    /// Lines longer than `line_max` bytes are truncated.
     pub(super) fn new(is_terminal: bool, line_max: usize) -> Self {
         let header = (!is_terminal).then(Header::default);
         Decoder { header, piece: Piece::default(), joiners: Stream::BOTH.map(Joiner::new), line_max, malformed: 0 }
@@ -98,7 +98,7 @@ impl Decoder {
         Ok(())
     }
 
-    /// No more will come: gives the lines that lack their line break.
+    /// Ends the input and emits any unterminated lines.
     pub(super) fn finish(&mut self, out: &mut Vec<Line>) {
         if self.header.is_none() && !self.piece.bytes.is_empty() {
             self.end_piece(Stream::Stdout, out);
@@ -178,7 +178,7 @@ impl Decoder {
         }
         let begun = self.joiners.iter().filter_map(Joiner::begun).min();
         out[first..].iter_mut().for_each(|line| line.begun = begun);
-        // Its room is used again.
+        // Reuse the buffer.
         self.piece.bytes = bytes;
         self.piece.bytes.clear();
     }
@@ -186,7 +186,7 @@ impl Decoder {
 
 impl Piece {
     fn add(&mut self, bytes: &[u8], line_max: usize) {
-        // A bare line has a time in front of each of its pieces.
+        // An unframed line has a timestamp before each of its pieces.
         let bound = line_max + (line_max / PIECE_BYTES + 2) * STAMP_BYTES_MAX;
         let room = bound.saturating_sub(self.bytes.len());
         self.bytes.extend_from_slice(&bytes[..bytes.len().min(room)]);
@@ -205,7 +205,7 @@ struct Joiner {
 
 #[derive(Debug)]
 struct Unfinished {
-    /// The time as it is written, with the space behind.
+    /// The raw timestamp, with its trailing space.
     stamp: Vec<u8>,
     timestamp: Timestamp,
     text: Vec<u8>,
@@ -217,7 +217,7 @@ impl Joiner {
         Joiner { stream, line: None, last: None }
     }
 
-    /// Adds a piece to the line it belongs to; false where it has no time, and none stands before it.
+    /// Adds a piece to its line. Returns false if it has no timestamp and there is no earlier one to inherit.
     fn add(&mut self, piece: &[u8], is_terminal: bool, line_max: usize, out: &mut Vec<Line>) -> bool {
         if let Some(line) = &mut self.line
             && !line.stamp.is_empty()
@@ -232,11 +232,11 @@ impl Joiner {
                 line.add(piece, line_max);
                 return true;
             }
-            // What was written in one piece with the line before.
+            // This was written in one piece with the previous line.
             (None, None, Some(last)) => (&piece[..0], last, piece),
             (None, None, None) => return false,
         };
-        // One that lacks its end has another time: its writer died.
+        // An unfinished line with a different timestamp will never be completed: its writer died.
         out.extend(self.end());
         let mut line = Unfinished { stamp: stamp.to_vec(), timestamp, text: Vec::new(), is_cut: false };
         if is_terminal {
@@ -248,7 +248,7 @@ impl Joiner {
         true
     }
 
-    /// The time of the line that is not whole yet.
+    /// The timestamp of the incomplete line, if any.
     fn begun(&self) -> Option<Timestamp> {
         self.line.as_ref().map(|line| line.timestamp)
     }
@@ -267,7 +267,7 @@ impl Unfinished {
         self.text.extend_from_slice(&text[..text.len().min(room)]);
     }
 
-    /// Adds what may be several pieces without a mark between them but the time, in front of each.
+    /// Adds text that may consist of several pieces, separated only by their timestamps.
     fn add_pieces(&mut self, mut text: &[u8], line_max: usize) {
         let stamp = std::mem::take(&mut self.stamp);
         while text.len() > PIECE_BYTES && !stamp.is_empty() {
@@ -280,18 +280,18 @@ impl Unfinished {
     }
 }
 
-/// The time in front of a piece, with the space behind it, and the rest.
+/// Splits a piece into its raw timestamp (with the trailing space), the parsed timestamp and the rest.
 fn split_stamp(piece: &[u8]) -> Option<(&[u8], Timestamp, &[u8])> {
     let end = memchr(b' ', &piece[..piece.len().min(STAMP_BYTES_MAX)]);
     let stamp = std::str::from_utf8(&piece[..end.unwrap_or(piece.len())]).ok()?;
-    // A number or a date alone is no time.
+    // A bare number or date is not a timestamp.
     let time: jiff::Timestamp = stamp.parse().ok()?;
     let timestamp = Timestamp(i64::try_from(time.as_nanosecond()).ok()?);
     let (stamp, text) = piece.split_at(end.map_or(piece.len(), |at| at + 1));
     Some((stamp, timestamp, text))
 }
 
-/// As text; of a line that was cut without the half of a character at its end.
+/// Decodes a line, dropping a partial character at the end of a truncated one.
 fn text_of(mut bytes: Vec<u8>, is_cut: bool) -> String {
     if is_cut
         && let Err(error) = std::str::from_utf8(&bytes)

@@ -1,4 +1,4 @@
-//! Finds the containers of one engine, and has each read.
+//! Discovers the containers of one engine and starts a reader for each.
 
 use super::board::{Board, Labels};
 use super::config::DockerSdConfig;
@@ -15,12 +15,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Pauses before an engine that does not answer is asked again.
+/// Backoff before an unreachable engine is retried.
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Shortest time between two lists, however many containers start.
 const LIST_GAP: Duration = Duration::from_millis(200);
-/// Most containers that are looked for with each list, as it lacks them.
+/// Maximum unlisted containers inspected per listing.
 const UNLISTED_MAX: usize = 100;
 
 /// The task of one engine.
@@ -28,14 +28,14 @@ pub(super) struct Keeper {
     pub(super) job: String,
     pub(super) config: DockerSdConfig,
     pub(super) sink: SinkParts,
-    /// Where containers were read to before, by id with `cursor-` in front.
+    /// Saved positions, keyed by `cursor-` and the container id.
     pub(super) cursors: Arc<BTreeMap<String, String>>,
     pub(super) tools: Tools,
     pub(super) tasks: Tasks,
     pub(super) state: Arc<State>,
 }
 
-/// What is shown of an engine.
+/// The status of an engine.
 #[derive(Default)]
 pub(super) struct State {
     pub(super) host: String,
@@ -63,13 +63,13 @@ impl Keeper {
         }
     }
 
-    /// Lists containers again and again, until the engine does not answer.
+    /// Lists containers repeatedly until a request fails.
     async fn watch(&self, pause: &mut Duration) -> Result<Never, EngineError> {
         self.tools.engine.greet().await?;
         let mut events = None;
         loop {
             if events.is_none() {
-                // Before the list, so that no start comes between both.
+                // Subscribe before listing, so that no start is missed.
                 events = self.events().await?;
                 self.state.board.any_started();
             }
@@ -81,7 +81,7 @@ impl Keeper {
         }
     }
 
-    /// An engine, or what stands before it, may refuse to tell of events: then there are the lists alone.
+    /// Subscribes to events. If the engine or a proxy refuses, returns `None` and we rely on polling.
     async fn events(&self) -> Result<Option<Events>, EngineError> {
         match self.tools.engine.events().await {
             Ok(events) => Ok(Some(events)),
@@ -127,7 +127,8 @@ impl Keeper {
         }
         let listed: HashSet<&str> = listing.containers().iter().map(|container| container.id.as_str()).collect();
         for id in self.state.board.unlisted(&listed).iter().take(UNLISTED_MAX) {
-            // One that only does not pass the filters any more may do so again, and goes on from where it was.
+            // Forget only removed containers. One that just stopped matching the filters may match again, and then resumes from its
+            // position.
             if engine.inspect(id).await.is_err_and(|error| error.is_gone()) {
                 self.state.board.forget(id);
             }
@@ -139,5 +140,4 @@ impl Keeper {
     }
 }
 
-/// Nothing is of this type.
 enum Never {}

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 const META: &str = "__meta_docker_";
 /// Says which of its streams a line was written to.
 pub(super) const STREAM_LABEL: &str = "__meta_docker_container_log_stream";
-/// Most containers that one after the other use the network of the next.
+/// Maximum length of a chain of containers that each use the next one's network.
 const BORROWED_MAX: usize = 8;
 
 /// What an engine listed at one time.
@@ -71,7 +71,7 @@ impl Listing {
         let mut set = |name: &str, value: &str| labels.set(format!("{META}network_{name}"), value);
         set("ip", &endpoint.ip);
         set("id", &endpoint.network_id);
-        // Without more of it the name is known from the container.
+        // Without details of the network, use the name from the container.
         let Some(network) = self.networks.get(&endpoint.network_id) else { return set("name", name) };
         set("name", &network.name);
         set("scope", &network.scope);
@@ -110,7 +110,7 @@ fn address(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// A name with `_` for all that cannot stand in a label's.
+/// Replaces characters that are invalid in a label name with `_`.
 fn sanitized(name: &str) -> String {
     name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect()
 }

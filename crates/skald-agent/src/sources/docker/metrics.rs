@@ -1,7 +1,7 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 
-/// What docker sources count, all of a process together. A cheap handle.
+/// Metrics shared by all Docker sources. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct DockerMetrics {
     pub(super) entries: Counter,
@@ -11,7 +11,6 @@ pub struct DockerMetrics {
 }
 
 impl DockerMetrics {
-    /// Registers the metrics under their names.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = DockerMetrics::default();
         let named = [

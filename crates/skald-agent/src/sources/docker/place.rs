@@ -1,23 +1,24 @@
-//! How far a container has been read, and what of a log that is read again is known already.
+//! Tracks a container's position and skips known lines when its log is read again.
 
 use super::frames::Stream;
 use std::fmt::{self, Write};
 
 const NANOS: i64 = 1_000_000_000;
-/// How far before the last line reading begins anew: lines of the two streams stand in a log in nearly, not exactly, the order of their times.
+/// How far before the last line to resume. Lines of the two streams are only roughly in timestamp order.
 const SLACK_SECONDS: i64 = 2;
-/// Most lines of one instant that are told apart. Of more, the first come again, with the same time.
+/// Maximum lines tracked per timestamp. If there are more, the earliest are sent again with the same timestamp.
 const HASHES_MAX: usize = 64;
 
-/// The last lines that were taken of a container.
+/// A container's position: the last lines processed.
 ///
-/// As text: the second of the last line, which is all that promtail keeps; then, each in a line of its own, for standard output and standard error the
-/// nanosecond of its last line, and hashes of its lines of that instant; then the nanosecond of the earliest line that was not whole.
+/// The text form starts with the last line's Unix second, which is all that promtail stores. One line each for standard output and standard
+/// error follows, with the last timestamp in nanoseconds and the hashes of the lines at that timestamp. Last comes the timestamp of the
+/// earliest incomplete line.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Place {
     seconds: Option<i64>,
     streams: [Option<Last>; 2],
-    /// The time of a line that came in part, if there was one.
+    /// The timestamp of the incomplete line, if any.
     begun: Option<i64>,
 }
 
@@ -29,7 +30,7 @@ struct Last {
 }
 
 impl Place {
-    /// Of a text that is no place: the beginning.
+    /// Invalid text means the start of the log.
     pub(super) fn parse(text: &str) -> Self {
         let mut lines = text.split('\n');
         let seconds = lines.next().and_then(|seconds| seconds.trim().parse().ok());
@@ -38,7 +39,7 @@ impl Place {
         Place { seconds, streams, begun: lines.next().and_then(|begun| begun.parse().ok()) }
     }
 
-    /// The second to ask the engine from on; 0 is the beginning.
+    /// The Unix second to request the log from; 0 is the start.
     pub(super) fn since(&self) -> i64 {
         let newest = self.streams.iter().flatten().map(|last| last.at).max();
         let since = newest.map(|at| at.div_euclid(NANOS) - SLACK_SECONDS).or(self.seconds);
@@ -51,7 +52,7 @@ impl Place {
         self.seconds
     }
 
-    /// A line was taken; `begun` is the time of the earliest that is not whole yet.
+    /// Records a processed line. `begun` is the timestamp of the earliest incomplete line.
     pub(super) fn take(&mut self, stream: Stream, at: i64, hash: u64, begun: Option<i64>) {
         self.begun = begun;
         self.seconds = Some(at.div_euclid(NANOS));
@@ -95,7 +96,7 @@ impl Last {
     }
 }
 
-/// Tells lines that were taken from those that were not.
+/// Recognises lines that were already processed.
 #[derive(Debug)]
 pub(super) struct Replay([Option<Last>; 2]);
 
@@ -105,7 +106,7 @@ impl Replay {
         let known = &mut self.0[stream as usize];
         let Some(last) = known else { return false };
         if at > last.at {
-            // From here on all is new, also where the clock is put back.
+            // Everything from here on is new, even if the clock is set back.
             *known = None;
             return false;
         }

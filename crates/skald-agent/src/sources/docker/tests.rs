@@ -24,7 +24,7 @@ struct World {
     clock: Arc<dyn Clock>,
 }
 
-/// The real clock, but that sleeps are shorter.
+/// The real clock with shortened sleeps.
 struct Hurried(Arc<dyn Clock>);
 
 impl Clock for Hurried {
@@ -82,7 +82,7 @@ impl World {
         assert_eq!(got, want);
     }
 
-    /// Waits until something is so.
+    /// Polls until the condition holds.
     async fn until(&self, what: &str, is_so: impl Fn() -> bool) {
         for _ in 0..3000 {
             if is_so() {
@@ -136,7 +136,7 @@ async fn an_agent_that_comes_back_goes_on_behind_the_last_line() {
     let world = World::new();
     world.engine.run("a", false);
     world.write("a", 0..3);
-    // Of one instant, one of them twice.
+    // Lines with the same timestamp, including a duplicate.
     ["x\n", "y\n", "x\n"].iter().for_each(|text| world.engine.write("a", 1, START + 5 * SECOND, text));
     let source = world.start().await;
     assert_eq!(world.lines(6).await.len(), 6);
@@ -200,7 +200,7 @@ async fn a_container_that_ended_is_read_to_its_end_once() {
     world.until("another list", || world.engine.asked("/containers/json").len() > lists + 1).await;
     assert_eq!(world.engine.asked("old/logs").len(), 1);
 
-    // Restarted: only what is new. It may have ended again before it is looked at.
+    // After a restart only new lines are read, even if the container stops again before it is listed.
     world.engine.run("old", false);
     world.write("old", 10..12);
     world.check_numbers(10..12).await;
@@ -255,7 +255,7 @@ async fn what_relabeling_drops_is_not_read() {
     assert_eq!(dropped(&source), [("b".to_owned(), "dropped by relabel_configs".to_owned())]);
     source.stop().await;
     assert_eq!(world.engine.asked("b/"), [""; 0]);
-    // The place is behind the line that was dropped, too.
+    // The position also moves past the dropped line.
     assert_eq!(world.intake.cursors().last().unwrap().lines().filter(|line| line.starts_with("17180")).count(), 2);
     world.check_metric("promtail_docker_target_entries_total 1");
 }
@@ -273,9 +273,9 @@ async fn an_engine_that_tells_no_events_and_no_networks_is_listed() {
     world.check_numbers(2..4).await;
     world.engine.exit("b");
     world.until("the end", || dropped(&source).len() == 1).await;
-    // Who does not say which version it speaks is asked without one.
+    // An engine that reports no version gets unversioned requests.
     assert!(world.engine.asked("/containers/json").iter().all(|path| path.starts_with("/containers")));
-    // Between two lists, and nobody told.
+    // Written between two listings, without an event.
     world.write("b", 4..6);
     world.check_numbers(4..6).await;
     source.stop().await;

@@ -17,7 +17,7 @@ settings! {
 }
 
 impl JournalConfig {
-    /// What is wrong with it, each with the key.
+    /// Validates the settings. Each message names its key.
     pub fn problems(&self) -> Vec<String> {
         let wrong = self.terms().filter(|term| !is_term(term));
         wrong.map(|term| format!("matches: \"{term}\" is not FIELD=value")).collect()
@@ -29,7 +29,7 @@ impl JournalConfig {
     }
 }
 
-/// Whether a text can only be a term to journalctl, and neither an option nor a path.
+/// Whether journalctl can only read `text` as a match, not as an option or a path.
 fn is_term(text: &str) -> bool {
     let is_name = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
     text.split_once('=').is_some_and(|(field, _)| !field.is_empty() && field.chars().all(is_name))

@@ -14,27 +14,26 @@ const PRIORITIES: [&str; 8] = ["emerg", "alert", "crit", "error", "warning", "no
 /// An entry of the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalEntry {
-    /// Its place, opaque.
+    /// Its opaque position.
     pub cursor: String,
-    /// When the journal took it.
+    /// When the journal received it.
     pub timestamp: Timestamp,
-    /// Its fields, without those that say where it is. One that comes several times has all its values, each with those before it in a line above.
+    /// Its fields, without the address fields. The values of a repeated field are joined with newlines.
     pub fields: BTreeMap<String, String>,
 }
 
-/// Why a line is no entry.
+/// Why a line is not a valid entry.
 #[derive(Debug, thiserror::Error)]
 pub enum EntryError {
-    /// It is not the JSON that it should be.
+    /// The JSON is malformed.
     #[error("not an entry as JSON: {0}")]
     Json(#[from] serde_json::Error),
-    /// It lacks its place or its time.
+    /// The cursor or the timestamp is missing.
     #[error("it has no {0}")]
     Missing(&'static str),
 }
 
 impl EntryError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Json(_) | Self::Missing(_) => ErrorKind::InvalidInput,
@@ -64,7 +63,7 @@ impl JournalEntry {
         self.fields.remove(MESSAGE)
     }
 
-    /// Its labels, on top of those of every entry.
+    /// The configured labels plus the entry's own.
     pub fn labels(&self, configured: &LabelSet) -> LabelSet {
         let mut labels = configured.clone();
         for (name, value) in &self.fields {
@@ -78,7 +77,7 @@ impl JournalEntry {
     }
 }
 
-/// When the entry of a cursor was written, if the cursor says so.
+/// The timestamp embedded in a cursor, if any.
 pub fn cursor_time(cursor: &str) -> Option<Timestamp> {
     let micros = cursor.split(';').find_map(|part| part.strip_prefix("t="))?;
     let micros = i64::from_str_radix(micros, 16).ok()?;
@@ -112,7 +111,7 @@ impl<'de> Visitor<'de> for FieldsVisitor {
     }
 }
 
-/// A value: text, the bytes of what is not printable, or a list of several; nothing where journalctl left it out.
+/// A field value: a string, a byte array for unprintable data, or a list of values. `None` if journalctl omitted it.
 struct Value(Option<String>);
 
 impl<'de> Deserialize<'de> for Value {

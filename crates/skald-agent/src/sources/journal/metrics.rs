@@ -3,7 +3,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 
-/// What journal sources count, all of a process together. A cheap handle.
+/// Metrics shared by all journal sources. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct JournalMetrics {
     pub(super) lines: Counter,
@@ -17,7 +17,6 @@ struct ErrorLabels {
 }
 
 impl JournalMetrics {
-    /// Registers the metrics under their names.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = JournalMetrics::default();
         registry.register("promtail_journal_target_lines", "Entries of the journal that were taken", metrics.lines.clone());

@@ -11,11 +11,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
-/// Most bytes of an entry as JSON; the bytes of what is not printable take four each.
+/// Maximum size of an entry as JSON, where each byte of unprintable data takes four.
 const ENTRY_BYTES_MAX: usize = 16 << 20;
 /// Lines that wait to be taken.
 const QUEUE_LEN: usize = 64;
-/// Most bytes kept of what journalctl says when it fails.
+/// Maximum bytes kept of journalctl's error output.
 const COMPLAINT_BYTES_MAX: usize = 4 << 10;
 
 /// Why the journal cannot be read.
@@ -24,13 +24,13 @@ pub enum ReaderError {
     /// There is no journalctl.
     #[error("{program} was not found: reading the journal needs systemd's journalctl")]
     NoProgram {
-        /// What was looked for.
+        /// The program's name or path.
         program: String,
     },
     /// It cannot be started.
     #[error("cannot start {program}")]
     Start {
-        /// What was started.
+        /// The program's name or path.
         program: String,
         #[source]
         source: io::Error,
@@ -38,7 +38,6 @@ pub enum ReaderError {
 }
 
 impl ReaderError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::NoProgram { .. } => ErrorKind::InvalidInput,
@@ -56,14 +55,14 @@ pub struct JournalQuery {
     pub directory: Option<PathBuf>,
     /// Terms `FIELD=value`.
     pub terms: Vec<String>,
-    /// Whether to go on for ever; else what there is.
+    /// Whether to wait for new entries instead of stopping at the end.
     pub follow: bool,
 }
 
 /// Where to begin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StartAt {
-    /// Behind this entry.
+    /// After this cursor.
     Behind(String),
     /// With the first entry of this time or later.
     Since(Timestamp),
@@ -88,17 +87,17 @@ impl JournalQuery {
     }
 }
 
-/// A journalctl that runs. Killed when dropped.
+/// A running journalctl. Killed when dropped.
 pub(super) struct Reader {
     lines: mpsc::Receiver<Line>,
     child: Arc<Mutex<Child>>,
     complaint: oneshot::Receiver<String>,
 }
 
-/// A line, or how long one was that is too long.
+/// A line, or the length of an oversized one.
 pub(super) type Line = Result<Vec<u8>, TooLong>;
 
-/// An entry that is larger than is read.
+/// An entry over the size limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TooLong(pub(super) u64);
 
@@ -121,7 +120,7 @@ impl Reader {
         self.lines.recv().await
     }
 
-    /// How it ended, and what it said of that; to be called when there is no further line.
+    /// Returns the exit status and the error output. Call it after the last line.
     pub(super) async fn end(mut self) -> (io::Result<ExitStatus>, String) {
         let complaint = (&mut self.complaint).await.unwrap_or_default();
         (self.kill(), complaint)
@@ -129,7 +128,7 @@ impl Reader {
 
     fn kill(&self) -> io::Result<ExitStatus> {
         let mut child = self.child.lock();
-        // One that has ended already keeps its status.
+        // A process that has already exited keeps its status.
         let _ = child.kill();
         child.wait()
     }
@@ -149,14 +148,14 @@ fn failed(program: &Path, error: io::Error) -> ReaderError {
     }
 }
 
-/// Gives each line of `from` to `give` until there is none, or `give` wants no more. Of one that is too long only its length is given.
+/// Passes each line to `give` until EOF or until `give` returns false. For an oversized line, passes only its length.
 fn read_lines(from: impl Read, max: usize, mut give: impl FnMut(Line) -> bool) {
     let mut from = BufReader::with_capacity(64 << 10, from);
     loop {
         let mut line = Vec::new();
         let read = from.by_ref().take(max as u64 + 1).read_until(b'\n', &mut line);
         let given = match read {
-            // The end, or a pipe that is gone: both end the reading, and a line that has no end was not written to its end.
+            // EOF and a broken pipe both end the loop. A line without a newline is incomplete.
             Ok(_) if line.last() == Some(&b'\n') => {
                 line.pop();
                 give(Ok(line))
@@ -173,12 +172,12 @@ fn read_lines(from: impl Read, max: usize, mut give: impl FnMut(Line) -> bool) {
     }
 }
 
-/// Reads up to the end of the line and says how many bytes that were.
+/// Skips the rest of the line and returns the bytes skipped.
 fn skip_line(from: &mut impl BufRead) -> io::Result<u64> {
     from.skip_until(b'\n').map(|read| read as u64)
 }
 
-/// The last of what journalctl said, in one line.
+/// The end of journalctl's error output, as one line.
 fn read_complaint(mut from: impl Read) -> String {
     let (mut kept, mut piece) = (Vec::new(), [0; 1024]);
     while let Ok(len @ 1..) = from.read(&mut piece) {

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
 
-/// What journalctl printed of two entries of a kernel and one of a program that colours its text.
+/// Recorded journalctl output: two kernel entries and one with colour codes.
 const RECORDED: &str = include_str!("recorded.json");
-/// Shortly behind the last of them.
+/// Shortly after the last recorded entry.
 const NOW: Timestamp = Timestamp(1_768_435_260_000_000_000);
 
 const RULES: &str = r#"[
@@ -29,7 +29,7 @@ struct World {
     clock: Arc<dyn Clock>,
 }
 
-/// The real clock, but that its wall shows [`NOW`].
+/// The real clock, with the wall time fixed at [`NOW`].
 struct Then(Arc<dyn Clock>);
 
 impl Clock for Then {
@@ -40,7 +40,7 @@ impl Clock for Then {
         self.0.monotonic()
     }
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        // Nobody waits a second for a restart.
+        // Shorten the restart backoff.
         self.0.sleep(duration.min(Duration::from_millis(10)))
     }
 }
@@ -59,7 +59,7 @@ impl World {
         self.folder.path().join(name)
     }
 
-    /// A journalctl that writes down its arguments and then does what `script` says; `$1` is the number of the call.
+    /// A fake journalctl that records its arguments and runs `script`. `$1` is the call number.
     fn program(&self, script: &str) -> PathBuf {
         let path = self.path("journalctl");
         let folder = self.folder.path().display();
@@ -182,7 +182,7 @@ async fn the_place_waits_for_what_a_stage_holds() {
     while source.status().active[0].details.last().is_none_or(|(_, cursor)| !cursor.contains("i=5;")) {
         world.clock.sleep(Duration::from_millis(5)).await;
     }
-    // The first is held, and those behind it that begin nothing are through.
+    // The first entry is held. The later ones start no block and have passed.
     assert_eq!((world.intake.len(), world.intake.cursors()), (2, Vec::new()));
     source.stop().await;
     assert_eq!(world.intake.len(), 3);
@@ -211,7 +211,7 @@ async fn without_journalctl_the_start_fails_and_says_why() {
     assert_eq!(error.to_string(), want);
 }
 
-/// What writes journals, where it is installed.
+/// `systemd-journal-remote`, which writes journal files, if it is installed.
 fn journal_remote() -> Option<Command> {
     let fetched = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.tools/journal-remote/run");
     if Path::new(fetched).exists() {
@@ -244,7 +244,7 @@ async fn a_real_journal_is_followed_and_resumed() {
         std::fs::write(&export_path, export).unwrap();
         let written = journal_remote().unwrap().arg("-o").arg(&path).arg(&export_path).output().unwrap();
         assert!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
-        // Whole from the start: journalctl follows the directory.
+        // Move the complete file into place, because journalctl watches the directory.
         std::fs::rename(path, journal.join(file)).unwrap();
     };
     let numbers = |lines: Vec<String>| lines.iter().map(|line| line.rsplit_once(' ').unwrap().1.parse().unwrap()).collect::<Vec<u64>>();

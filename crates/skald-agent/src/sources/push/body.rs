@@ -1,4 +1,4 @@
-//! Receiving and unpacking bodies within bounds.
+//! Reads and decompresses request bodies within size limits.
 
 use super::decode::Content;
 use axum::body::Body;
@@ -9,31 +9,30 @@ use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Why a body was not taken.
+/// Why a body was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BodyError {
-    /// Larger than the limit, as sent or unpacked.
+    /// Over the size limit, before or after decompression.
     #[error("the body has more than {0} bytes")]
     TooLarge(u64),
-    /// Too much is being worked on.
+    /// The memory budget for bodies is used up.
     #[error("too many pushes at a time")]
     Busy,
     /// The client stopped sending.
     #[error("the body ends early: {0}")]
     Broken(#[from] axum::Error),
-    /// It took too long to come.
+    /// Reading the body timed out.
     #[error("the body did not come in time")]
     Late,
-    /// The encoding is none of ours.
+    /// Unsupported content encoding.
     #[error("Content-Encoding \"{0}\" is not supported")]
     Encoding(String),
-    /// Not what its encoding says.
+    /// The body does not match its encoding.
     #[error("the body is not {0}")]
     Corrupt(&'static str),
 }
 
 impl BodyError {
-    /// Status of the answer.
     pub(super) fn status(&self) -> StatusCode {
         match self {
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
@@ -44,14 +43,14 @@ impl BodyError {
     }
 }
 
-/// Bytes of bodies being worked on, and their limit.
+/// The memory budget for bodies in flight.
 #[derive(Debug)]
 pub(super) struct Budget {
     used: AtomicU64,
     max: u64,
 }
 
-/// What one request holds of a budget; given back when dropped.
+/// One request's share of the budget, released on drop.
 #[derive(Debug)]
 pub(super) struct Held {
     budget: Arc<Budget>,
@@ -98,14 +97,14 @@ pub(super) async fn receive(body: Body, max: u64, held: &mut Held) -> Result<Vec
     Ok(bytes)
 }
 
-/// What the headers of a push say that its body holds.
+/// The body's format according to `Content-Type`.
 pub(super) fn content(headers: &HeaderMap) -> Content {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if kind.eq_ignore_ascii_case("application/json") { Content::Json } else { Content::Protobuf }
 }
 
-/// Takes all layers off a body, which may have at most `max` bytes then.
+/// Fully decompresses a body, to at most `max` bytes.
 pub(super) fn unpack(body: Vec<u8>, content: Content, headers: &HeaderMap, max: u64, held: &mut Held) -> Result<Vec<u8>, BodyError> {
     let encoding = headers.get(header::CONTENT_ENCODING).map(|encoding| String::from_utf8_lossy(encoding.as_bytes()));
     let body = match encoding.as_deref().unwrap_or_default() {
@@ -117,7 +116,7 @@ pub(super) fn unpack(body: Vec<u8>, content: Content, headers: &HeaderMap, max: 
     if content == Content::Protobuf { unsnap(&body, max, held) } else { Ok(body) }
 }
 
-/// Bytes unpacked between two looks at the limits.
+/// Bytes decompressed between checks of the limits.
 const STEP: u64 = 64 << 10;
 
 fn gunzip(body: &[u8], max: u64, held: &mut Held) -> Result<Vec<u8>, BodyError> {
@@ -134,7 +133,7 @@ fn gunzip(body: &[u8], max: u64, held: &mut Held) -> Result<Vec<u8>, BodyError> 
     }
 }
 
-/// Three bytes of a snappy block say at most 64: one that declares more than this many times its length lies, and gets no memory for it.
+/// Three bytes of snappy expand to at most 64. A block that declares a higher ratio is corrupt and is rejected before allocating.
 const SNAPPY_RATIO_MAX: u64 = 22;
 
 fn unsnap(body: &[u8], max: u64, held: &mut Held) -> Result<Vec<u8>, BodyError> {

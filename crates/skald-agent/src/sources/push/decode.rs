@@ -11,22 +11,20 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a body holds.
+/// The format of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Content {
-    /// A push as protobuf.
     Protobuf,
-    /// A push as JSON.
     Json,
-    /// Lines.
+    /// Plain text lines.
     Raw,
 }
 
-/// Takes what a body holds. Entries are of the stream that came last.
+/// Receives the decoded content of a body. Entries belong to the most recent stream.
 pub trait Receive {
-    /// A stream begins; its labels may be no labels.
+    /// Starts a stream, whose labels may be invalid.
     fn stream(&mut self, labels: Result<LabelSet, BadStream>);
-    /// An entry; without a time of its own it is one of [`Content::Raw`].
+    /// Adds an entry. Only [`Content::Raw`] entries lack a timestamp.
     fn entry(&mut self, timestamp: Option<Timestamp>, line: Cow<'_, str>, metadata: Vec<(Text, Text)>);
 }
 
@@ -42,7 +40,6 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Protobuf(_) | Self::Json(_) => ErrorKind::InvalidInput,
@@ -50,7 +47,7 @@ impl DecodeError {
     }
 }
 
-/// A stream whose labels are none; what stands in its place, and why.
+/// A stream with invalid labels: their text and the reason.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("stream {text}: {why}")]
 pub struct BadStream {
@@ -58,7 +55,7 @@ pub struct BadStream {
     why: String,
 }
 
-/// Most bytes of a text that is no label set which an answer repeats.
+/// Maximum bytes of an invalid label set quoted in a response.
 const SHOWN_BYTES_MAX: usize = 200;
 
 impl BadStream {
@@ -70,10 +67,10 @@ impl BadStream {
     }
 }
 
-/// Hands what `body` holds to `to`.
+/// Decodes `body` into `to`.
 ///
 /// # Errors
-/// See [`DecodeError`]; what stands before the error was handed over.
+/// See [`DecodeError`]. Everything before the error was already passed on.
 pub fn read(content: Content, body: &[u8], to: &mut dyn Receive) -> Result<(), DecodeError> {
     match content {
         Content::Protobuf => read_push(body).try_for_each(|stream| read_stream(&stream?, to)).map_err(DecodeError::Protobuf),
@@ -157,7 +154,7 @@ impl<'de> Visitor<'de> for Request<'_> {
     }
 }
 
-/// The streams, one after the other. Of each both parts are found before either is read, since the labels may come last.
+/// The array of streams. Labels and values are both located before either is parsed, because the labels may come last.
 struct Streams<'r>(&'r mut dyn Receive);
 
 #[derive(serde::Deserialize)]

@@ -22,15 +22,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::debug;
 
-/// How long a push waits for room before it is refused, and then shall wait to be sent again.
+/// How long a push waits for room before it is rejected, and how long the client should then wait to retry.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_AFTER_SECONDS: &str = "5";
-/// Longest that a stage which limits the rate holds back an answer.
+/// Maximum time that a rate-limiting stage can delay a response.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// Bodies of this many times the limit are worked on at a time.
+/// The memory budget for bodies in flight, as a multiple of the size limit.
 const BUDGET_FACTOR: u64 = 3;
 
-/// What requests share.
+/// State shared by all requests.
 struct Server {
     config: PushConfig,
     labels: LabelSet,
@@ -41,7 +41,7 @@ struct Server {
     budget: Arc<Budget>,
 }
 
-/// Why a push is not taken, or not all of it.
+/// Why a push was rejected, fully or in part.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
     #[error(transparent)]
@@ -157,7 +157,7 @@ impl Server {
     }
 }
 
-/// What an answer says of streams that were refused while the others were taken.
+/// The error for a push in which only some streams were rejected.
 fn partial(made: &Made) -> Refusal {
     let named: Vec<_> = made.named.iter().map(ToString::to_string).collect();
     let more = made.refused - named.len();

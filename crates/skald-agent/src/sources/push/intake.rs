@@ -1,4 +1,4 @@
-//! From a body to entries that have passed the stages.
+//! Decodes a body and runs its entries through the stages.
 
 use super::decode::{BadStream, Content, DecodeError, Receive, read};
 use crate::sink::{EntrySink, SinkParts, TENANT_LABEL};
@@ -8,22 +8,22 @@ use skald_pipeline::{Entry, LabelSet, Text};
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Most entries of one push: each costs more memory than the few bytes that a body needs to say it.
+/// Maximum entries per push. An entry takes more memory than its few bytes on the wire.
 pub(super) const ENTRIES_MAX: usize = 1_000_000;
 /// Most refused streams that are named; the others are counted.
 const NAMED_MAX: usize = 10;
 
-/// How entries of a push are made.
+/// The context for building the entries of a push.
 pub(super) struct Making<'a> {
     pub(super) sink: &'a SinkParts,
     pub(super) stamps: &'a Stamps,
-    /// Of every entry.
+    /// Added to every entry.
     pub(super) labels: &'a LabelSet,
     pub(super) tenant: Option<&'a str>,
     pub(super) use_incoming_timestamp: bool,
 }
 
-/// What a push came to.
+/// The result of processing a push.
 #[derive(Default)]
 pub(super) struct Made {
     pub(super) entries: Vec<Entry>,
@@ -36,7 +36,7 @@ pub(super) struct Made {
     pub(super) pause: Duration,
 }
 
-/// Why nothing of a push is taken.
+/// Why a whole push is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MakeError {
     #[error(transparent)]
@@ -46,7 +46,7 @@ pub(super) enum MakeError {
 }
 
 impl Making<'_> {
-    /// Reads a body, and runs the stages on its entries. It is read once before: of one that is damaged nothing is taken.
+    /// Decodes a body and runs the stages on its entries. A first pass validates it, so nothing is accepted from a malformed body.
     pub(super) fn make(&self, content: Content, body: &[u8]) -> Result<Made, MakeError> {
         let mut count = Count(0);
         read(content, body, &mut count)?;
@@ -59,7 +59,7 @@ impl Making<'_> {
         Ok(run.made)
     }
 
-    /// Labels of a stream's entries behind `relabel_configs`; `None` when these drop it.
+    /// A stream's labels after `relabel_configs`; `None` if they drop it.
     fn labels(&self, sink: &EntrySink, mut labels: LabelSet) -> Option<LabelSet> {
         for (name, value) in self.labels.texts() {
             labels.set(Text::clone(name), Text::clone(value));

@@ -2,7 +2,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-/// What push sources count, all of a process together. A cheap handle.
+/// Metrics shared by all push sources. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct PushMetrics {
     pub(super) entries: Counter,
@@ -12,7 +12,6 @@ pub struct PushMetrics {
 }
 
 impl PushMetrics {
-    /// Registers the metrics under their names.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = PushMetrics::default();
         let mut counter = |name: &str, help: &str, counter: &Counter| registry.register(name, help, counter.clone());

@@ -138,7 +138,7 @@ async fn entries_are_relabeled_and_pass_the_stages() {
     let world = start_with(PushConfig::default(), 100, stages, rules).await;
     let body = r#"{"streams": [{"stream": {"app": "b"}, "values": [["5", "x"]]}, {"stream": {"app": "a"}, "values": [["5", "one"], ["6", " more"], ["7", "two"]]}]}"#;
     assert_eq!(world.post_json(body).await, taken());
-    // What a stage holds is let go with the push: its answer says that all of it is safe.
+    // Held entries are flushed with the push, because its response confirms that everything is stored.
     assert_eq!(world.intake.lines(), ["{app=\"a\"} one\n more", "{app=\"a\"} two"]);
 }
 
@@ -153,7 +153,7 @@ async fn an_answer_waits_for_the_disk() {
         Either::Left((answered, _)) => panic!("{answered:?} before it is on disk"),
         Either::Right((entries, _)) => assert_eq!(entries.len(), 1),
     }
-    // Other requests have the time to be answered meanwhile.
+    // Other requests are still served meanwhile.
     for _ in 0..20 {
         let ready = world.client.get(format!("http://{}/ready", world.source.address())).send().await.unwrap();
         assert_eq!(ready.status(), StatusCode::OK);

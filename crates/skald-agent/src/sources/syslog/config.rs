@@ -32,17 +32,14 @@ settings! {
 /// Default of `max_message_length`.
 const MESSAGE_BYTES_DEFAULT: usize = 8192;
 
-/// How messages travel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Transport {
-    /// Connections, with or without TLS.
+    /// With or without TLS.
     Tcp,
-    /// Datagrams.
     Udp,
 }
 
-/// What a message looks like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SyslogFormat {
@@ -70,7 +67,7 @@ impl SyslogConfig {
         })
     }
 
-    /// What is wrong with it, each with the key.
+    /// Validates the settings. Each message names its key.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if self.listen_address.is_empty() {

@@ -1,10 +1,10 @@
-//! Where a message ends and the next begins.
+//! Syslog message framing.
 
 /// Most digits of a length.
 const LENGTH_DIGITS_MAX: u32 = 9;
 
-/// Cuts what one connection brings into messages: by the length in front of each where the first byte is a digit. Where it is `<`, a message ends at a NUL, or where a line
-/// follows that begins as a message does, so that the lines of a stack trace stay together.
+/// Splits a connection's bytes into messages. If the first byte is a digit, each message has a length prefix (octet counting). If it is
+/// `<`, a message ends at a NUL or before the next line that starts like a message, which keeps a stack trace together.
 #[derive(Debug)]
 pub struct Framer {
     max: usize,
@@ -12,9 +12,9 @@ pub struct Framer {
     /// The message so far, at most `max` bytes.
     message: Vec<u8>,
     is_cut: bool,
-    /// Whether `message` was given away and is to be forgotten.
+    /// Whether `message` was returned and must be cleared.
     is_given: bool,
-    /// The line that is being read: at its end it is known whether it belongs to `message`.
+    /// The current line. Whether it belongs to `message` is decided when it ends.
     line: Line,
 }
 
@@ -29,23 +29,23 @@ struct Line {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Nothing has come.
+    /// Nothing received yet.
     New,
-    /// In a length, or before it: its value and its digits.
+    /// In or before a length prefix: its value and digit count so far.
     Length(u64, u32),
-    /// So many bytes of the message are left.
+    /// The remaining bytes of an octet-counted message.
     Counted(u64),
     Line,
-    /// What came is no message; nothing more is read.
+    /// Framing failed; further input is discarded.
     Broken,
 }
 
-/// A message as it came.
+/// A raw message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// Its bytes, without the end of a line.
+    /// Without the line ending.
     pub bytes: &'a [u8],
-    /// Whether it was longer than the bound, and the rest is gone.
+    /// Whether it was truncated.
     pub is_cut: bool,
 }
 
@@ -55,13 +55,12 @@ pub enum FrameError {
     /// Neither a length nor a message.
     #[error("a message must begin with '<' or its length, and not with byte {0:#04x}")]
     Start(u8),
-    /// What stands in front of a message is no length.
+    /// The length prefix is invalid.
     #[error("the length in front of a message is wrong")]
     Length,
 }
 
 impl FrameError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> skald_model::ErrorKind {
         match self {
             Self::Start(_) | Self::Length => skald_model::ErrorKind::InvalidInput,
@@ -70,15 +69,15 @@ impl FrameError {
 }
 
 impl Framer {
-    /// For a new connection; of each message `max` bytes are kept.
+    /// A framer for a new connection. Messages are truncated to `max` bytes.
     pub fn new(max: usize) -> Self {
         Framer { max, state: State::New, message: Vec::new(), is_cut: false, is_given: false, line: Line::default() }
     }
 
-    /// Takes bytes off the front of `input` until a message is whole; `None` when all were taken and none is.
+    /// Consumes `input` until a message is complete. Returns `None` if the input runs out first.
     ///
     /// # Errors
-    /// What came cannot be cut: the connection is of no more use. Asked again, all is taken and there is no further message.
+    /// The framing is invalid and the connection is unusable. Later calls discard their input and return no message.
     pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Frame<'_>>, FrameError> {
         self.forget_given();
         if self.take_line() {
@@ -119,18 +118,19 @@ impl Framer {
         Ok(None)
     }
 
-    /// Whether whole lines have come that may be a whole message: the next line would tell. One that has begun is waited for, unless it begins a message.
+    /// Whether the buffered lines may be a complete message; only the next line can confirm it. False while a partial line is pending,
+    /// unless it starts a new message.
     pub fn may_be_whole(&self) -> bool {
         let is_between = self.line.bytes.is_empty() || begins_message(&self.line.bytes);
         self.state == State::Line && !self.is_given && !self.message.is_empty() && is_between
     }
 
-    /// These lines as a message: to be asked for when nothing has followed for a while.
+    /// Returns the buffered lines as a message. Call it when the connection has been quiet for a while.
     pub fn pause(&mut self) -> Option<Frame<'_>> {
         self.may_be_whole().then(|| self.give())
     }
 
-    /// The messages that the end of a connection ends, one at a call: a line without its end, or what has come of a counted one.
+    /// Returns the remaining messages at EOF, one per call, including an unterminated line or a partial octet-counted message.
     pub fn finish(&mut self) -> Option<Frame<'_>> {
         self.forget_given();
         if !self.line.bytes.is_empty() {
@@ -148,12 +148,13 @@ impl Framer {
         }
     }
 
-    /// Adds a line that has ended to the message. True when the message is whole: by its end, or since the line does not belong to it; then the line waits.
+    /// Adds a finished line to the message. Returns true if the message is complete, either by its terminator or because the line belongs
+    /// to the next one. In that case the line stays buffered.
     fn take_line(&mut self) -> bool {
         let Some(end) = self.line.end else { return false };
         let line = trim_end(&self.line.bytes);
         if !self.message.is_empty() {
-            // What has no room is a message of its own, so that nothing is lost of a long trace.
+            // A line that does not fit starts a new message, so that no part of a long stack trace is lost.
             if begins_message(line) || self.message.len() + 1 + line.len() > self.max {
                 return true;
             }
@@ -181,7 +182,7 @@ impl Framer {
         match byte {
             b'0'..=b'9' if digits < LENGTH_DIGITS_MAX => Ok(State::Length(length * 10 + u64::from(byte - b'0'), digits + 1)),
             b' ' if length > 0 => Ok(State::Counted(length)),
-            // Some senders end a counted message with a line's end, too.
+            // Some senders add a line ending after an octet-counted message.
             b'\n' | b'\r' | 0 if digits == 0 => Ok(State::Length(0, 0)),
             _ => {
                 self.state = State::Broken;
@@ -196,18 +197,18 @@ impl Framer {
     }
 }
 
-/// Adds as much of `piece` as `text` may have; gives whether some of it had no room.
+/// Appends `piece` up to a total of `max` bytes. Returns whether it was truncated.
 fn append(text: &mut Vec<u8>, piece: &[u8], max: usize) -> bool {
     let room = max - text.len();
     text.extend_from_slice(&piece[..piece.len().min(room)]);
     piece.len() > room
 }
 
-/// Hands each message of a datagram to `each`: those with a length in front by that; else a message ends where a line follows that begins as one does,
-/// so that a message of several lines stays one. What begins in no such way is a message all the same.
+/// Calls `each` for every message in a datagram. Without length prefixes, a message ends before the next line that starts like a message,
+/// so multi-line messages stay whole. Text that starts in neither way still counts as a message.
 ///
 /// # Errors
-/// What comes behind the last message that was handed over cannot be read.
+/// The data after the last delivered message is malformed.
 pub fn split_datagram(datagram: &[u8], max: usize, mut each: impl FnMut(Frame<'_>)) -> Result<(), FrameError> {
     if is_counted(datagram) {
         let (mut framer, mut input) = (Framer::new(max), datagram);
@@ -254,7 +255,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Messages of a connection whose bytes come in pieces of `step`; a cut one ends with `…`, an error is the last.
+    /// Frames `bytes`, fed in chunks of `step`. A truncated message ends with `…`, and an error ends the list.
     fn messages(bytes: &[u8], max: usize, step: usize) -> Vec<String> {
         let (mut framer, mut found) = (Framer::new(max), Vec::new());
         let text = |frame: Frame<'_>| format!("{}{}", String::from_utf8_lossy(frame.bytes), if frame.is_cut { "…" } else { "" });

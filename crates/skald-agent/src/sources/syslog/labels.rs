@@ -3,7 +3,7 @@ use skald_pipeline::{LabelSet, Text};
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-/// Names of the labels that messages have, so that they are not made anew for each.
+/// Label names, allocated once instead of per message.
 struct Names {
     severity: Text,
     facility: Text,

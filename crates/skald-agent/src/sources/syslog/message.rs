@@ -1,31 +1,27 @@
-//! What a syslog message says.
+//! Parses syslog messages.
 
 mod timestamp;
 
 use skald_model::Timestamp;
 use std::borrow::Cow;
 
-/// A message, as far as it could be read. Texts point into what came.
+/// A message, as far as it could be parsed. Strings borrow from the input.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Message<'a> {
     /// `<facility * 8 + severity>` in front.
     pub priority: Option<u8>,
-    /// Version of RFC 5424; none is RFC 3164.
+    /// The RFC 5424 version; `None` for RFC 3164.
     pub version: Option<u16>,
-    /// When it was written, by its sender.
+    /// The sender's timestamp.
     pub timestamp: Option<Timestamp>,
-    /// Who wrote it.
     pub hostname: Option<&'a str>,
-    /// Which program.
     pub app_name: Option<&'a str>,
-    /// Which process.
     pub proc_id: Option<&'a str>,
-    /// Which kind.
     pub msg_id: Option<&'a str>,
     /// Structured data in the order of the message.
     pub data: Vec<Element<'a>>,
     pub text: &'a str,
-    /// The first thing that was wrong; what could be read behind it is there nevertheless.
+    /// The first parse problem. Whatever could be parsed after it is still filled in.
     pub flaw: Option<Flaw>,
 }
 
@@ -43,13 +39,13 @@ pub enum Flaw {
     /// No `<0>` to `<191>` at its beginning.
     #[error("no priority in front")]
     Priority,
-    /// The time is missing or none.
+    /// The timestamp is missing or invalid.
     #[error("no timestamp")]
     Timestamp,
     /// It ends within the header.
     #[error("it ends early")]
     Short,
-    /// Structured data does not end, or is none.
+    /// The structured data is unterminated or invalid.
     #[error("malformed structured data")]
     Data,
 }
@@ -58,7 +54,8 @@ pub enum Flaw {
 const PRIORITY_MAX: u8 = 191;
 
 impl<'a> Message<'a> {
-    /// Reads a message of RFC 5424 or RFC 3164, told apart by the version behind the priority. Whatever is no header is text.
+    /// Parses an RFC 5424 or RFC 3164 message, depending on whether a version follows the priority. Anything that is not a header becomes
+    /// the text.
     ///
     /// `now` decides the year of times that have none.
     pub fn read(message: &'a str, now: Timestamp) -> Self {
@@ -124,7 +121,7 @@ fn read_priority(message: &str) -> Option<(u8, &str)> {
     Some((priority, rest))
 }
 
-/// A number and a space, such as no message of RFC 3164 has in this place.
+/// Parses a number and a space, which RFC 3164 never has in this position.
 fn read_version(rest: &str) -> Option<(u16, &str)> {
     let (digits, rest) = rest.split_once(' ')?;
     let is_number = (1..=3).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -167,7 +164,7 @@ fn read_5424(header: &str) -> Message<'_> {
     message
 }
 
-/// Structured data, and the text behind it.
+/// Returns the structured data and the text after it.
 fn read_data(rest: &str) -> Option<(Vec<Element<'_>>, &str)> {
     let behind = |rest: &str| rest.is_empty() || rest.starts_with(' ');
     if let Some(rest) = rest.strip_prefix('-') {
@@ -202,7 +199,7 @@ fn read_element(inner: &str) -> Option<(Element<'_>, &str)> {
     }
 }
 
-/// A value behind its `"`, without escapes, and what follows its closing `"`.
+/// Parses and unescapes a value after its opening `"`. Also returns the text after the closing `"`.
 fn read_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut unescaped: Option<String> = None;
     let mut from = 0;
@@ -216,7 +213,7 @@ fn read_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
                 };
                 return Some((value, &text[at + 1..]));
             }
-            // Of all else that a backslash stands before, the backslash is a part.
+            // Before any other character, a backslash is literal.
             b'\\' if matches!(text.as_bytes().get(at + 1), Some(b'"' | b'\\' | b']')) => {
                 unescaped.get_or_insert_default().push_str(&text[from..at]);
                 from = at + 1;
@@ -238,7 +235,7 @@ fn read_3164(rest: &str, now: Timestamp) -> Message<'_> {
     };
     message.timestamp = Some(time);
     let rest = rest.trim_start_matches(' ');
-    // Local senders leave the host out, so that the tag follows the time. A host may be an address of IPv6, which has colons with no space behind.
+    // Local senders omit the host, so the tag follows the timestamp. An IPv6 host also has colons, but no space after them.
     let rest = if read_tag(rest).is_some_and(|(_, _, text)| text.is_empty() || text.starts_with(' ')) {
         rest
     } else {

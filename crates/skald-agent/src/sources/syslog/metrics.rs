@@ -2,7 +2,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-/// What syslog sources count, all of a process together. A cheap handle.
+/// Metrics shared by all syslog sources. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct SyslogMetrics {
     pub(super) entries: Counter,
@@ -14,7 +14,6 @@ pub struct SyslogMetrics {
 }
 
 impl SyslogMetrics {
-    /// Registers the metrics under their names.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = SyslogMetrics::default();
         let mut counter = |name: &str, help: &str, counter: &Counter| registry.register(name, help, counter.clone());

@@ -1,4 +1,4 @@
-//! Names of senders, by reverse look-up: bounded in time, in number at once, and kept for a while.
+//! Reverse DNS for senders, with a timeout, a concurrency limit and a cache.
 
 use futures::future::{Either, select};
 use parking_lot::Mutex;
@@ -10,16 +10,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Longest that a sender's first message waits for the name.
+/// How long a sender's first message waits for the lookup.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long an answer is kept, also that there is no name.
+/// Cache lifetime, also for negative results.
 const KEPT_FOR: Duration = Duration::from_secs(600);
-/// Most answers kept.
+/// Cache capacity.
 const KEPT_MAX: usize = 4096;
-/// Look-ups at a time: each blocks a thread, some for longer than its sender waits.
+/// Maximum concurrent lookups. Each blocks a thread, possibly beyond the timeout.
 const LOOKUPS_MAX: usize = 4;
 
-/// Asks for the name of an address; blocks.
+/// A blocking reverse lookup.
 pub type Lookup = dyn Fn(IpAddr) -> Option<String> + Send + Sync;
 
 /// Finds names of addresses.
@@ -37,17 +37,16 @@ struct Kept {
 }
 
 impl HostNames {
-    /// Names by the resolver of the system.
+    /// Uses the system resolver.
     pub fn of_system(clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) -> Arc<Self> {
         Self::new(Arc::new(|address| dns_lookup::lookup_addr(&address).ok()), clock, spawner)
     }
 
-    /// Names by `lookup`.
     pub fn new(lookup: Arc<Lookup>, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) -> Arc<Self> {
         Arc::new(HostNames { lookup, clock, spawner, kept: Mutex::default(), permits: Arc::new(Semaphore::new(LOOKUPS_MAX)) })
     }
 
-    /// The name of an address, empty when it has none or nobody says it in time.
+    /// The host name of `address`; empty if it has none or the lookup times out.
     pub async fn of(&self, address: IpAddr) -> String {
         let address = address.to_canonical();
         if let Some(name) = self.known(address) {
@@ -57,7 +56,7 @@ impl HostNames {
             Either::Left((found, _)) => found,
             Either::Right(_) => None,
         };
-        // The resolver says the address itself where there is no name.
+        // The resolver returns the address itself if there is no name.
         let name = found.filter(|name| name.parse::<IpAddr>().is_err()).unwrap_or_default();
         self.keep(address, name.trim_end_matches('.').to_owned())
     }
@@ -141,7 +140,7 @@ mod tests {
         let _busy = Arc::clone(&names.permits).try_acquire_many_owned(LOOKUPS_MAX as u32).unwrap();
         assert_eq!(world.clock.drive(names.of("10.0.0.1".parse().unwrap())), "");
         assert_eq!(world.clock.monotonic(), LOOKUP_TIMEOUT);
-        // Nor does the next message wait again.
+        // The next message does not wait again.
         assert_eq!(ask(&names, "10.0.0.1"), "");
     }
 

@@ -19,7 +19,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Asks for the name of `address` first.
+    /// Looks up the host name of `address` first.
     pub(super) async fn new(shared: &Arc<Shared>, address: SocketAddr) -> Self {
         let hostname = shared.names.of(address.ip()).await;
         shared.metrics.senders.inc();
@@ -31,7 +31,7 @@ impl Sender {
         }
     }
 
-    /// Takes a message, and waits until there is room for what came of it.
+    /// Processes a message and waits until the intake has accepted the output.
     pub(super) async fn take(&mut self, frame: Frame<'_>) {
         let text = String::from_utf8_lossy(frame.bytes);
         let now = self.shared.sink.clock.now();
@@ -49,18 +49,18 @@ impl Sender {
         self.sink.push(labels, timestamp, line, Vec::new(), None).await;
     }
 
-    /// Counts what cannot be cut into messages.
+    /// Counts and logs a framing error.
     pub(super) fn broken(&self, error: FrameError) {
         self.metrics().parsing_errors.inc();
         warn!(peer = %self.address, %error, "no syslog messages, giving up on what was sent");
     }
 
-    /// Waits until a stage has held something for long enough, and lets go of it.
+    /// Waits for the stages' next deadline and releases the entries that are due.
     pub(super) async fn tick(&mut self) {
         self.sink.tick_when_due().await;
     }
 
-    /// Completes when nothing has come for too long, counted from now.
+    /// The idle timer, starting now.
     pub(super) fn idle(&self) -> impl Future<Output = ()> + use<> {
         let timeout = self.shared.config.idle_timeout.0;
         self.shared.sink.clock.sleep(if timeout.is_zero() { IDLE_TIMEOUT_DEFAULT } else { timeout })

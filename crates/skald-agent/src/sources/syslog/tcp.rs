@@ -1,4 +1,4 @@
-//! Syslog over connections.
+//! Syslog over TCP.
 
 use super::Shared;
 use super::frame::Framer;
@@ -16,7 +16,7 @@ use tracing::{debug, warn};
 const CONNECTIONS_MAX: usize = 4096;
 /// Pause after a connection could not be accepted, as when the process is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How long a message may be followed by nothing until it counts as whole, though another line of it could come.
+/// Silence after which a message counts as complete, although more lines could follow.
 const LINE_PAUSE: Duration = Duration::from_millis(100);
 /// Bytes read at once.
 const READ_LEN: usize = 16 << 10;
@@ -49,7 +49,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: Box<dyn Listener>, tas
     }
 }
 
-/// Reads a connection to its end. While the intake has no room nothing is read, so that the sender waits.
+/// Reads a connection until EOF. Reading pauses while the intake is full, which blocks the sender.
 async fn read(shared: Arc<Shared>, mut connection: Box<dyn Connection>, peer: SocketAddr, stop: Stop) {
     let mut sender = Sender::new(&shared, peer).await;
     let mut framer = Framer::new(shared.config.message_bytes_max());
@@ -57,7 +57,7 @@ async fn read(shared: Arc<Shared>, mut connection: Box<dyn Connection>, peer: So
     let mut idle = Box::pin(sender.idle());
     loop {
         let read = tokio::select! {
-            // What has come is read before a sender counts as silent.
+            // Read pending data before checking the timeouts.
             biased;
             () = stop.told() => break,
             () = sender.tick() => continue,

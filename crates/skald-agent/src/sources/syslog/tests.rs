@@ -54,7 +54,7 @@ impl World {
         socket.send_to(text.as_bytes(), self.source.address()).await.unwrap();
     }
 
-    /// The next entries, so many, in the order of their lines.
+    /// The next `count` entries, sorted by line.
     async fn entries(&self, count: usize) -> Vec<Entry> {
         let mut entries = self.intake.next(count, &*self.seams.clock).await;
         entries.sort_by(|a, b| a.line.cmp(&b.line));
@@ -183,7 +183,7 @@ async fn datagrams_are_read_and_dropped_when_too_many_wait() {
     world.intake.make_room(1);
     world.send_datagram("three, without a header\n").await;
     assert_eq!(world.lines(1).await, ["three, without a header"]);
-    // The queue and what its task holds, and then no more.
+    // Only the queue and its task can hold datagrams.
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     socket.connect(world.source.address()).await.unwrap();
     let big = format!("<13>1 - h a p m - {}", "x".repeat(60_000));

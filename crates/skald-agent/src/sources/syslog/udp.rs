@@ -1,4 +1,4 @@
-//! Syslog over datagrams.
+//! Syslog over UDP.
 
 use super::Shared;
 use super::frame::split_datagram;
@@ -12,18 +12,18 @@ use tokio::net::UdpSocket;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::warn;
 
-/// Most addresses with a task of their own. Beyond that the one that was silent for longest makes room.
+/// Maximum addresses with their own task. Beyond that, the least recently active one is evicted.
 const SENDERS_MAX: usize = 1024;
 /// Datagrams that wait for one sender's task.
 const QUEUE_LEN_MAX: usize = 1024;
-/// Bytes of datagrams that wait, of all senders.
+/// Maximum bytes queued across all senders.
 const WAITING_BYTES_MAX: usize = 8 << 20;
 /// Largest datagram.
 const DATAGRAM_LEN_MAX: usize = 64 << 10;
 /// Pause after a datagram could not be received.
 const RECEIVE_PAUSE: Duration = Duration::from_millis(100);
 
-/// A datagram, and its share of the bytes that may wait.
+/// A datagram and its share of the byte budget.
 type Waiting = (Box<[u8]>, OwnedSemaphorePermit);
 
 /// Receives until told to stop. Never waits for a sender's task: what does not fit into its queue is dropped and counted.
@@ -57,9 +57,9 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, tasks: Tasks
 struct Senders {
     shared: Arc<Shared>,
     tasks: Tasks,
-    /// By address alone: programs of one host use ports as they come.
+    /// Keyed by IP only, because source ports are ephemeral.
     known: FxHashMap<IpAddr, Known>,
-    /// Datagrams so far, the time by which senders are old.
+    /// The datagram count, used as a logical clock for eviction.
     received: u64,
 }
 
@@ -77,7 +77,7 @@ impl Senders {
             match known.queue.try_send(waiting) {
                 Ok(()) => return true,
                 Err(mpsc::error::TrySendError::Full(_)) => return false,
-                // It was silent for long, and its task is gone.
+                // The sender's task has exited after its idle timeout.
                 Err(mpsc::error::TrySendError::Closed(waiting)) => return self.begin(from, waiting),
             }
         }
@@ -106,13 +106,13 @@ impl Senders {
     }
 }
 
-/// Reads what one address sends, until it is silent for long, is forgotten, or the source stops.
+/// Processes one address's datagrams until it is idle or evicted, or the source stops.
 async fn read(shared: Arc<Shared>, mut incoming: mpsc::Receiver<Waiting>, from: SocketAddr, stop: Stop) {
     let mut sender = Sender::new(&shared, from).await;
     let mut idle = Box::pin(sender.idle());
     loop {
         let waiting = tokio::select! {
-            // What waits comes first, so that stopping leaves nothing behind.
+            // Drain the queue first, so that stopping loses nothing.
             biased;
             waiting = incoming.recv() => waiting,
             () = sender.tick() => continue,
@@ -123,7 +123,7 @@ async fn read(shared: Arc<Shared>, mut incoming: mpsc::Receiver<Waiting>, from: 
         take(&shared, &mut sender, &datagram).await;
         idle = Box::pin(sender.idle());
     }
-    // Between the last look and now one more may have come.
+    // Another datagram may have arrived since the last check.
     incoming.close();
     while let Some((datagram, _share)) = incoming.recv().await {
         take(&shared, &mut sender, &datagram).await;

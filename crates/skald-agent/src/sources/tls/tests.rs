@@ -6,14 +6,14 @@ use skald_testkit::{SimDisk, SimNetwork};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
 
-/// Certificates for tests alone: everybody has the keys.
+/// Test-only certificates: their keys are public.
 pub(crate) const CA: &str = include_str!("ca.crt");
 pub(crate) const SERVER: &str = include_str!("server.crt");
 pub(crate) const SERVER_KEY: &str = include_str!("server.key");
 pub(crate) const CLIENT: &str = include_str!("client.crt");
 pub(crate) const CLIENT_KEY: &str = include_str!("client.key");
 
-/// What connects to `localhost`, with a certificate or without.
+/// A TLS connector for `localhost`, with or without a client certificate.
 pub(crate) fn connector(with_certificate: bool) -> TlsConnector {
     let disk = SimDisk::new();
     let mut roots = RootCertStore::empty();
@@ -52,7 +52,7 @@ fn is_served(settings: &TlsSettings<'_>, with_certificate: bool) -> bool {
                 connection.write_all(&byte).await.unwrap();
                 connection.flush().await.unwrap();
             } else {
-                // One whose handshake failed is an error for ever, and no panic.
+                // After a failed handshake, further reads fail without panicking.
                 assert!(connection.read_exact(&mut byte).await.is_err());
             }
             asked

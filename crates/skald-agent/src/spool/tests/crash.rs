@@ -8,18 +8,18 @@ use std::collections::BTreeSet;
 const CLIENTS: Setup<'_> = Setup { max_size: 20_000, clients: &["a", "b"] };
 const SOURCES: u64 = 3;
 
-/// What clients have, over all lives.
+/// What clients have received across all runs.
 #[derive(Default)]
 struct Delivered {
     /// Given to each client and acknowledged.
     acknowledged: [BTreeSet<Line>; 2],
-    /// Lines of which it was said that they are on disk.
+    /// Lines that were reported as durable.
     durable: BTreeSet<Line>,
 }
 
 impl Delivered {
-    /// One life: sources that offer, clients that acknowledge as they like, until the power goes at the operation `cut` or the work is done. What happens
-    /// in the same breath as the cut has not happened.
+    /// One run: sources offer and clients acknowledge at random, until the power fails at disk operation `cut` or the work is done. Events
+    /// in the same step as the power cut are not recorded.
     fn live(&mut self, node: &mut Node, random: &SeededRandom, cut: u64) -> bool {
         let disk = node.world.disk.clone();
         let is_cut = || disk.operations() >= cut;
@@ -67,7 +67,7 @@ impl Delivered {
         }
     }
 
-    /// What the new life must find.
+    /// Checks the state after a restart.
     fn check(&self, node: &mut Node, context: &str) {
         let starts = offsets(&node.start);
         for client in 0..2 {

@@ -1,4 +1,4 @@
-//! Damaged bytes, files that others changed, and state that is missing.
+//! Corruption, externally edited files and missing state.
 
 use super::*;
 
@@ -21,7 +21,7 @@ fn records(world: &SimWorld) -> Vec<u64> {
     offsets
 }
 
-/// A spool with groups of one line each of source 1, and a process that is dead.
+/// Spools `groups` groups with one line of source 1 each, then kills the process.
 fn filled(world: &SimWorld, groups: u64) {
     let mut node = Node::open(world, &USUAL).unwrap();
     for _ in 0..groups {
@@ -43,12 +43,12 @@ fn a_damaged_record_is_skipped_and_its_lines_are_read_again() {
         assert_eq!(offsets(&node.start), want, "reading begins before what is lost");
         let kept = node.receive_all(0);
         assert_eq!(kept, [lines(1, 0..damaged), lines(1, damaged + 1..5)].concat());
-        // At the end of the log nobody can tell a damaged record from one that was never finished.
+        // At the end of the log, a corrupt record looks the same as a torn write.
         let counted = if damaged == 4 { 0.0 } else { 1.0 };
         assert_eq!(node.metric("promtail_spool_lost_groups_total"), counted);
         node.ack_all(0);
 
-        // What is read again moves positions again, whatever the rest of the old groups says.
+        // Lines that are read again advance the positions, regardless of the remaining old groups.
         node.offer(1, 2).unwrap();
         node.cut();
         assert_eq!(node.receive_all(0), lines(1, damaged..damaged + 2));
@@ -205,7 +205,7 @@ fn a_positions_file_that_somebody_changed_has_the_last_word() {
     }
     node.cut();
     node.kill();
-    // The first as it was, the second further on, the third to be read again, a fourth that we did not know.
+    // The first file is unchanged, the second advanced, the third removed so that it is read again, and the fourth new.
     let edited = "positions:\n  /var/log/1.log: \"5\"\n  /var/log/2.log: \"9\"\n  /var/log/4.log: \"2\"\n  cursor-j: \"x\"\n";
     world.disk.plant(Path::new(POSITIONS), edited.as_bytes());
     let mut node = Node::open(&world, &USUAL).unwrap();
@@ -213,7 +213,7 @@ fn a_positions_file_that_somebody_changed_has_the_last_word() {
     let plain: BTreeMap<_, _> = node.start.plain.iter().map(|(path, offset)| (path.to_str().unwrap(), *offset)).collect();
     assert_eq!(plain, BTreeMap::from([("/var/log/2.log", 9), ("/var/log/4.log", 2)]));
     assert_eq!(node.start.cursor("j"), Some("x"));
-    // What the spool holds is sent; its positions count no more.
+    // Spooled entries are still sent, but their positions are ignored.
     assert_eq!(node.receive_all(0), (1..4).map(|source| (source, 5)).collect::<Vec<_>>());
     node.ack_all(0);
     node.advance(SYNC);

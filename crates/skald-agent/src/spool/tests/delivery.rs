@@ -77,7 +77,7 @@ fn positions_are_those_of_the_slowest_client() {
     assert_eq!(node.receive_all(1), lines(1, 1..3));
     node.kill();
 
-    // The slow one is gone from the configuration, another is new: it is given what the spool holds, and holds it from now on.
+    // The slow client is replaced by a new one, which gets the spooled batches and now keeps them from being deleted.
     let mut node = Node::open(&world, &Setup { clients: &["fast", "new"], ..USUAL }).unwrap();
     assert_eq!((node.receive_all(0), node.receive_all(1)), (vec![], lines(1, 1..3)));
     node.kill();
@@ -134,7 +134,7 @@ fn a_reader_that_stops_waiting_loses_nothing() {
     node.kill();
     let mut node = Node::open(&world, &USUAL).unwrap();
     for number in 0..3 {
-        // A look into the log whose result nobody waits for any more.
+        // Simulate a cancelled read of the log.
         let reader = &node.clients[0].reader;
         let found = node.spool.0.group_from(&mut reader.log.lock(), reader.read + 1).unwrap();
         assert_eq!(found.map(|held| held.group.number), Some(number + 1));
@@ -192,7 +192,7 @@ fn what_no_longer_lies_in_memory_comes_from_the_log() {
         let request = decode(&batch.payload().now_or_never().unwrap().unwrap());
         assert!(request.streams[0].entries[0].line.ends_with(format!("1:{number}").as_bytes()));
     }
-    // Acknowledged from the end on: positions wait for the first, and then take in what is only in the log.
+    // Acknowledge in reverse. Positions wait for the first batch, then apply the groups that are only in the log.
     batches.drain(1..).rev().for_each(|batch| batch.ack());
     node.advance(SYNC);
     let yaml = || String::from_utf8(world.disk.read(Path::new(POSITIONS)).unwrap()).unwrap();

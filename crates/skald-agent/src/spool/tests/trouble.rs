@@ -1,4 +1,4 @@
-//! A spool that is full, a disk that is full or fails.
+//! A full spool, a full disk and a failing disk.
 
 use super::*;
 use skald_testkit::Op;
@@ -17,7 +17,7 @@ fn a_full_spool_takes_nothing_until_there_is_room() {
     let room = node.spool.intake().room();
     let mut room = Box::pin(room);
     assert!((&mut room).now_or_never().is_none());
-    // What the first chunk holds is delivered: there is room again, before any sync of positions is due.
+    // Delivering the first chunk frees room before the next positions sync.
     let mut got = Vec::new();
     while (&mut room).now_or_never().is_none() {
         got.extend(node.receive(0).expect("a full spool has something to give"));
@@ -70,7 +70,7 @@ fn shipping_goes_on_when_the_disk_is_full() {
     assert!(node.metric("promtail_spool_write_failures_total") >= 10.0);
     assert!(node.metric("promtail_positions_write_failures_total") > 0.0);
 
-    // Room again: positions are written, and the next start goes on behind what was delivered from memory.
+    // With free space again, positions are saved and the next start resumes after the entries delivered from memory.
     world.disk.set_free(1 << 20);
     node.offer(1, 1).unwrap();
     node.advance(SYNC);
@@ -108,7 +108,7 @@ fn one_group_at_a_time_is_kept_in_memory_while_the_disk_fails() {
         node.cut();
         assert!(taken < 2_000, "it takes without end");
     }
-    // Every group that is delivered lets the next one go.
+    // Each delivered group unblocks the next.
     let mut got = node.receive_all(0);
     assert!((got.len() as u64) < taken);
     for _ in 0..10 {
@@ -189,7 +189,7 @@ fn a_read_that_fails_is_tried_again() {
     }
 }
 
-/// Three chunks or more of the lines of source 1, and a process that is dead.
+/// Spools at least three chunks of source 1, then kills the process.
 fn chunks(world: &SimWorld, setup: &Setup<'_>) {
     let mut node = Node::open(world, setup).unwrap();
     for _ in 0..16 {
@@ -200,7 +200,7 @@ fn chunks(world: &SimWorld, setup: &Setup<'_>) {
     node.kill();
 }
 
-/// Delivers the rest and gives where the sources would begin.
+/// Delivers the rest and returns the start positions.
 fn positions_after(node: &mut Node) -> BTreeMap<u64, u64> {
     node.receive_all(0);
     node.ack_all(0);
@@ -250,7 +250,7 @@ fn a_group_that_is_only_in_memory_stays_there_however_large_it_is() {
     let entry = Entry { line: format!("{noise} 1:0"), ..entry(1, 0) };
     node.spool.intake().offer(&mut vec![entry], Some(position(1, 1))).unwrap();
     node.cut();
-    // It has been tried to write it again, and a client comes late.
+    // A client starts reading after the write has been retried.
     node.advance(Duration::from_secs(2));
     node.clients[0].reader = node.spool.reader("a");
     let batch = node.clients[0].reader.next().now_or_never().expect("is there");
@@ -264,7 +264,7 @@ fn positions_do_not_pass_what_is_not_acknowledged_where_numbers_were_skipped() {
     let mut node = Node::open(&world, &Setup { clients: &["a", "b"], ..USUAL }).unwrap();
     node.offer(1, 1).unwrap();
     node.cut();
-    // The second group is never in the log, and one client alone has it.
+    // The second group never reaches the log, and only one client gets it.
     world.disk.fail_nth(Op::Append, 1);
     node.offer(1, 1).unwrap();
     node.cut();

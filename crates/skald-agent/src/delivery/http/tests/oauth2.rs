@@ -1,7 +1,7 @@
 use super::*;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A token server that numbers its tokens, and a log server that takes the last one alone.
+/// A token server that numbers its tokens, and a log server that accepts only the latest.
 async fn servers(lifetime: u64, in_form: bool) -> (Server, Server, Arc<AtomicUsize>) {
     let valid = Arc::new(AtomicUsize::new(0));
     let given = valid.clone();

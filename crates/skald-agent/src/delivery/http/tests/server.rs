@@ -1,4 +1,4 @@
-//! A server on the loopback that answers as a test says.
+//! A loopback server with scripted responses.
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 /// Ports of these tests.
 const PORTS: std::ops::Range<u16> = 22_000..22_999;
 
-/// What a server got.
+/// A recorded request.
 #[derive(Debug, Clone)]
 pub struct Request {
     pub method: String,
@@ -39,14 +39,14 @@ impl Request {
     }
 }
 
-/// What it answers.
+/// A scripted response.
 #[derive(Debug, Clone)]
 pub struct Reply {
     pub status: u16,
     pub headers: Vec<(&'static str, String)>,
     pub body: String,
     pub never: bool,
-    /// Counts the pieces of a long body that stands in the place of `body`.
+    /// If set, a long body is sent instead of `body`, and this counts its chunks.
     pub long: Option<Arc<AtomicUsize>>,
 }
 
@@ -81,7 +81,7 @@ struct Shared {
     connections: AtomicUsize,
 }
 
-/// An address where nobody listens.
+/// An address with no listener.
 pub async fn free_address() -> SocketAddr {
     listen().await.local_addr().expect("it listens")
 }

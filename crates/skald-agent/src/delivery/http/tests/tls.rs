@@ -100,7 +100,7 @@ impl Authority {
         builder.with_no_client_auth().with_single_cert(self.chain(name), self.key(name)).expect("they fit")
     }
 
-    /// The same, which demands a certificate of ours from clients.
+    /// A server that also requires a client certificate from this CA.
     fn mutual_server(&self, name: &str) -> ServerConfig {
         self.issue(name);
         let mut roots = RootCertStore::empty();

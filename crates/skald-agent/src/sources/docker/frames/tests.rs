@@ -20,7 +20,7 @@ fn line(stream: Stream, at: i64, text: &str) -> Line {
     Line { stream, timestamp: Timestamp(at), text: text.to_owned(), is_cut: false, begun: None }
 }
 
-/// Lines and malformed ones, from bytes in chunks of a size.
+/// Decodes `bytes` in chunks. Returns the lines and the number of malformed ones.
 fn decode(is_terminal: bool, line_max: usize, bytes: &[u8], chunk: usize) -> Result<(Vec<Line>, u64), FrameError> {
     let (mut decoder, mut lines) = (Decoder::new(is_terminal, line_max), Vec::new());
     for chunk in bytes.chunks(chunk) {

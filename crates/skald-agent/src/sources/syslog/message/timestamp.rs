@@ -9,8 +9,8 @@ pub(super) fn rfc3339(text: &str) -> Option<Timestamp> {
     nanoseconds(text.parse().ok()?)
 }
 
-/// The time at the beginning of `text`, and what follows: `Jan 15 00:00:00` with or without year and fraction, or a time of RFC 3339. What has no
-/// offset is UTC, what has no year is in that in which it is nearest to `now`.
+/// Parses a leading timestamp and returns the rest: `Jan 15 00:00:00` with optional year and fraction, or RFC 3339. The offset defaults to
+/// UTC, and the year to the one that puts the time closest to `now`.
 pub(super) fn legacy(text: &str, now: Timestamp) -> Option<(Timestamp, &str)> {
     let (first, rest) = token(text);
     if let Some(time) = rfc3339(first.trim_end_matches(':')) {
@@ -37,7 +37,7 @@ pub(super) fn legacy(text: &str, now: Timestamp) -> Option<(Timestamp, &str)> {
     Some((at, rest))
 }
 
-/// The text up to the next spaces, and what is behind these.
+/// Splits at the next run of spaces.
 fn token(text: &str) -> (&str, &str) {
     let (token, rest) = text.split_once(' ').unwrap_or((text, ""));
     (token, rest.trim_start_matches(' '))
