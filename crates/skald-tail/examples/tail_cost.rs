@@ -1,4 +1,4 @@
-//! What following files costs: `cargo run --release -p skald-tail --example tail_cost`.
+//! Measures the cost of tailing files: `cargo run --release -p skald-tail --example tail_cost`.
 //!
 //! Reads a file that is in the page cache, follows many idle files, and follows files that are written at 1 MB/s.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement of the real system, for the terminal")]
@@ -53,7 +53,7 @@ fn line(number: usize) -> String {
     )
 }
 
-/// Rounds for `time`, sleeping in between as an agent does.
+/// Runs rounds for `time`, sleeping in between as the agent does.
 fn follow(tailer: &mut Tailer, count: &mut Count, time: Duration) {
     let start = Instant::now();
     while start.elapsed() < time {
@@ -129,6 +129,6 @@ fn trickle(dir: &Path) -> std::io::Result<()> {
     follow(&mut tailer, &mut count, Duration::from_secs(SECONDS));
     let seconds = clock.elapsed().as_secs_f64();
     println!("{:.2} MB/s in 100 files: {:.2} % of one core", count.bytes as f64 / 1e6 / seconds, (usage().0 - start) / seconds * 100.0);
-    // Before the directory goes.
+    // Wait for the writer before the directory is deleted.
     child.wait().map(drop)
 }

@@ -1,4 +1,4 @@
-//! Character encodings: where lines end, and what they say.
+//! Character encodings: finding line ends and decoding lines.
 
 use crate::target::TargetError;
 use encoding_rs::Encoding;
@@ -6,7 +6,7 @@ use oem_cp::code_table::DECODING_TABLE_CP_MAP;
 use oem_cp::code_table_type::TableType;
 use std::borrow::Cow;
 
-/// How bytes become characters. UTF-16 and UTF-32 are told by the byte order mark where there is one.
+/// A file's encoding. UTF-16 and UTF-32 are detected from the byte order mark, if there is one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Coding {
     Utf8,
@@ -18,11 +18,11 @@ pub(crate) enum Coding {
     },
     /// One of the encodings in which the byte 0x0A is always the end of a line.
     Table(&'static Encoding),
-    /// A code page of IBM, by its number.
+    /// An IBM code page number.
     Page(u16),
 }
 
-/// Byte order marks; the longer before those that they begin with.
+/// Byte order marks. Longer ones come before their prefixes.
 const MARKS: [(&[u8], Coding); 5] = [
     (&[0xff, 0xfe, 0, 0], Coding::Utf32 { big: false }),
     (&[0, 0, 0xfe, 0xff], Coding::Utf32 { big: true }),
@@ -48,7 +48,7 @@ impl Coding {
         })
     }
 
-    /// What a file that begins with `head` is in, and the length of its byte order mark. Tables have no mark.
+    /// The encoding of a file that starts with `head`, and the length of its byte order mark. Table encodings have none.
     pub(crate) fn of_file(self, head: &[u8]) -> (Self, usize) {
         let mark = MARKS.iter().find(|(mark, _)| head.starts_with(mark));
         match (self, mark) {
@@ -66,7 +66,7 @@ impl Coding {
         }
     }
 
-    /// Where the first end of a line begins in `bytes`, which begin with a whole code unit.
+    /// The offset of the first newline. `bytes` must start at a code unit boundary.
     pub(crate) fn line_end(self, bytes: &[u8]) -> Option<usize> {
         match self {
             Coding::Utf8 | Coding::Table(_) | Coding::Page(_) => memchr::memchr(b'\n', bytes),
@@ -75,7 +75,7 @@ impl Coding {
         }
     }
 
-    /// At most `max` bytes of a long line, without cutting a character where that can be seen.
+    /// Where to split a long line: within `max` bytes, and at a character boundary if the encoding shows them.
     pub(crate) fn cut(self, bytes: &[u8], max: usize) -> usize {
         let end = max.min(bytes.len());
         let end = match self {
@@ -93,7 +93,7 @@ impl Coding {
         if end == 0 { max.min(bytes.len()) } else { end }
     }
 
-    /// The characters, and whether some bytes were none and were replaced.
+    /// Decodes `bytes`. Also returns whether invalid bytes were replaced.
     pub(crate) fn decode(self, bytes: &[u8]) -> (Cow<'_, str>, bool) {
         match self {
             Coding::Utf8 => encoding_rs::UTF_8.decode_without_bom_handling(bytes),
@@ -139,7 +139,7 @@ fn bad(replaced: &mut bool) -> char {
     char::REPLACEMENT_CHARACTER
 }
 
-/// Where `unit` first stands at a multiple of its length. (Two hits cannot overlap: a unit has one byte that is not zero.)
+/// The first aligned occurrence of `unit`. Matches cannot overlap, because a unit has exactly one non-zero byte.
 fn unit_at(bytes: &[u8], unit: &[u8]) -> Option<usize> {
     memchr::memmem::find_iter(bytes, unit).find(|at| at % unit.len() == 0)
 }

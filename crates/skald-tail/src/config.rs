@@ -3,19 +3,19 @@ use std::time::Duration;
 /// How files are found and followed.
 #[derive(Debug, Clone)]
 pub struct TailConfig {
-    /// Time between two looks at all directories, where the system does not report their changes. Where it does they are learned of at once, and a look once a minute is enough.
+    /// Interval between directory scans if changes are not reported. With inotify, one scan per minute is enough.
     pub sync_period: Duration,
-    /// Where the system does not report changes: time between two looks at the files there, while any of them changes.
+    /// Poll interval for files without change notifications, while any of them is changing.
     pub poll_min: Duration,
-    /// The same while none of them changes.
+    /// Poll interval while all of them are idle.
     pub poll_max: Duration,
-    /// How long nothing must have been added to a file that left its path, until it is let go of. Its last line is then handed out even without its end.
+    /// How long a file that left its path must be idle before it is closed. Its last line is then emitted even without a newline.
     pub drain_idle: Duration,
-    /// Longer lines are handed out in pieces of this many bytes.
+    /// Longer lines are split into pieces of this many bytes.
     pub line_bytes_max: usize,
-    /// Files held open at most; idle ones are closed and opened again when they change. None: half of what the system allows the process.
+    /// Maximum open files. Idle files are closed, and reopened when they change. `None` means half the process's descriptor limit.
     pub descriptors_max: Option<usize>,
-    /// Whether the system is asked to report changes (inotify).
+    /// Whether to use inotify.
     pub inotify: bool,
 }
 
@@ -34,7 +34,7 @@ impl Default for TailConfig {
 }
 
 impl TailConfig {
-    /// The bound on open files, with the system's limit filled in.
+    /// The effective limit on open files.
     pub(crate) fn descriptors(&self) -> usize {
         let allowed = || rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap_or(u64::MAX);
         self.descriptors_max.unwrap_or_else(|| usize::try_from(allowed() / 2).unwrap_or(usize::MAX)).max(8)

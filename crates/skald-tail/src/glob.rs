@@ -1,4 +1,4 @@
-//! Patterns of paths, cut at the separators so that only directories that can hold a match are looked at.
+//! Path globs, split into components so that only directories that can contain a match are visited.
 
 use crate::target::TargetError;
 use globset::{GlobBuilder, GlobMatcher};
@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-/// Alternatives with separators inside (`{a,b/c}`) become patterns of their own; this many at most.
+/// Maximum patterns that alternatives with separators (`{a,b/c}`) may expand to.
 const BRANCHES_MAX: usize = 1000;
 
 /// A path or a glob.
@@ -20,20 +20,18 @@ pub(crate) struct Pattern {
 /// One alternative.
 #[derive(Debug)]
 pub(crate) struct Branch {
-    /// The directories that are named without wildcards.
+    /// The leading directories without wildcards.
     pub base: PathBuf,
-    /// What follows, at least one part: a file is found where all of them match.
+    /// The remaining components; at least one. A file must match all of them.
     pub parts: Vec<Part>,
 }
 
-/// What a name in a directory has to be.
+/// A matcher for one path component.
 #[derive(Debug)]
 pub(crate) enum Part {
-    /// This.
     Literal(OsString),
     /// Pieces in this order, with anything between them (`*`).
     Pieces(Vec<Box<[u8]>>),
-    /// What the glob says.
     Glob(Box<GlobMatcher>),
     /// Any number of directories (`**`).
     Any,
@@ -54,12 +52,10 @@ impl Pattern {
         Ok(Pattern { path, branches })
     }
 
-    /// Whether it is more than a path.
     pub(crate) fn has_wildcards(&self) -> bool {
         !matches!(&self.branches[..], [Branch { parts, .. }] if matches!(&parts[..], [Part::Literal(_)]))
     }
 
-    /// Whether a file at `path` is meant.
     pub(crate) fn matches(&self, path: &Path) -> bool {
         path == self.path || self.branches.iter().any(|branch| branch.matches(path))
     }
@@ -73,7 +69,7 @@ impl Branch {
         let base = Path::new("/").join(before[..fixed].iter().map(|name| unescape(name)).collect::<PathBuf>());
         let mut parts = Vec::new();
         for name in before[fixed..].iter().chain([last]) {
-            // `**` twice in a row says no more than once.
+            // Consecutive `**` are equivalent to one.
             if !(*name == "**" && matches!(parts.last(), Some(Part::Any))) {
                 parts.push(Part::new(name)?);
             }
@@ -105,7 +101,7 @@ impl Part {
         if !has_wildcard(name) {
             return Ok(Part::Literal(unescape(name).into()));
         }
-        // Most globs need no more than this, and a compiled one costs kilobytes, for each of perhaps thousands of targets.
+        // Most globs only use `*`. A compiled glob takes kilobytes, and there may be thousands of targets.
         if !name.contains(['?', '[', ']', '{', '}', '\\']) {
             return Ok(Part::Pieces(name.split('*').map(|piece| piece.as_bytes().into()).collect()));
         }
@@ -113,7 +109,7 @@ impl Part {
         glob.map(|glob| Part::Glob(Box::new(glob.compile_matcher()))).map_err(|error| error.kind().to_string())
     }
 
-    /// Whether a single name matches; any does for `**`.
+    /// Whether one component matches. `**` matches any.
     pub(crate) fn matches(&self, name: &OsStr) -> bool {
         match self {
             Part::Literal(literal) => name == literal,
@@ -124,7 +120,7 @@ impl Part {
     }
 }
 
-/// `pieces` are what a pattern has between its stars: the first begins the name, the last ends it.
+/// `pieces` are the literals between a pattern's stars. The first must be a prefix of the name and the last a suffix.
 fn matches_pieces(pieces: &[Box<[u8]>], name: &[u8]) -> bool {
     let [first, middle @ .., last] = pieces else { return false };
     let Some(rest) = name.strip_prefix(&**first) else { return false };
@@ -154,7 +150,7 @@ fn unescape(name: &str) -> String {
     plain
 }
 
-/// Calls `visit` for the characters outside of classes and escapes, with the depth of braces in front of them, until it says true.
+/// Finds the first character outside classes and escapes for which `visit` returns true. `visit` also gets the brace depth before it.
 fn find_outside(text: &str, mut visit: impl FnMut(char, usize) -> bool) -> Option<usize> {
     let (mut escaped, mut class, mut depth) = (false, false, 0_usize);
     for (at, c) in text.char_indices() {
@@ -176,7 +172,7 @@ fn find_outside(text: &str, mut visit: impl FnMut(char, usize) -> bool) -> Optio
     None
 }
 
-/// The names between separators; those inside braces do not separate.
+/// Splits at separators outside braces.
 fn components(text: &str) -> Vec<&str> {
     let mut names = Vec::new();
     let mut rest = text;
@@ -189,7 +185,7 @@ fn components(text: &str) -> Vec<&str> {
     names
 }
 
-/// One text for each alternative of the braces that hold a separator; none when these are too many.
+/// Expands braces that contain a separator into one pattern per alternative. Returns `None` if there are too many.
 fn expand(text: &str) -> Option<Vec<String>> {
     let mut done = Vec::new();
     let mut open = vec![text.to_owned()];

@@ -1,31 +1,31 @@
-//! Positions of files that are not being read: from an earlier process, of targets that went, of files that were done.
+//! Positions of files that are not being read: those from a previous run, of removed targets and of finished files.
 
 use crate::position::{FilePosition, Fingerprint, HEAD_BYTES};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// Files that were read to their end and still exist somewhere, remembered at most.
+/// Maximum remembered files that are fully read but still exist.
 const DONE_MAX: usize = 4096;
 
-/// Fewer bytes do not tell a file from others by themselves.
+/// A shorter fingerprint is not enough to identify a file on its own.
 pub(crate) const STRONG_BYTES: u32 = 64;
 
 /// What is known of files before they are opened.
 #[derive(Default)]
 pub(crate) struct Known {
-    /// Files to be read on, by inode.
+    /// Positions to resume from, by inode.
     open: FxHashMap<u64, Vec<FilePosition>>,
-    /// Paths of these at the start of the process: their plain positions say nothing new.
+    /// Their paths at startup. Plain positions for these paths are redundant.
     paths: FxHashSet<PathBuf>,
-    /// Inodes that these had then, by length and hash of their fingerprints.
+    /// Their inodes at startup, by fingerprint length and hash.
     contents: BTreeMap<u32, FxHashMap<u64, Vec<u64>>>,
     /// Promtail's positions.
     plain: HashMap<PathBuf, u64>,
     done: VecDeque<FilePosition>,
 }
 
-/// A file that was found, as far as positions are concerned.
+/// A discovered file whose position is being looked up.
 pub(crate) struct Sought<'a> {
     pub key: &'a str,
     pub path: &'a Path,
@@ -33,17 +33,17 @@ pub(crate) struct Sought<'a> {
     pub inode: u64,
     pub head: &'a [u8],
     pub compressed: bool,
-    /// Whether the file, which begins as the one of a position did, and is where that was, may be a copy of it.
+    /// Whether the file may be a copy of a position's file, given that its location and first bytes match.
     pub is_copy: &'a dyn Fn(&FilePosition) -> bool,
 }
 
 /// Where reading begins.
 pub(crate) enum Begin {
-    /// This very reading goes on.
+    /// Resume the same reading.
     Resume(FilePosition),
-    /// Another one began it: at its offset.
+    /// Start at the offset that another reading reached.
     At(u64),
-    /// Nobody did.
+    /// The file was never read.
     New,
 }
 
@@ -61,7 +61,7 @@ impl Known {
         known
     }
 
-    /// Remembers a position of a file that may be read on.
+    /// Remembers a position to resume from.
     pub(crate) fn keep(&mut self, position: FilePosition) {
         self.open.entry(position.inode).or_default().push(position);
     }
@@ -74,7 +74,7 @@ impl Known {
         self.done.push_back(position);
     }
 
-    /// What is known of a file, which is then forgotten here.
+    /// Removes and returns what is known about a file.
     pub(crate) fn take(&mut self, sought: &Sought<'_>) -> Begin {
         if let Some(at) = self.done.iter().position(|position| sought.is_own(position))
             && let Some(position) = self.done.remove(at)
@@ -90,7 +90,7 @@ impl Known {
         }
     }
 
-    /// What is known of a file whose inode was another.
+    /// Looks up a file whose inode has changed.
     fn take_of_copy(&mut self, sought: &Sought<'_>) -> Option<Begin> {
         let of_content = |(len, inodes): (&u32, &FxHashMap<u64, Vec<u64>>)| {
             let head = sought.head.get(..*len as usize)?;
@@ -100,7 +100,7 @@ impl Known {
         inodes.into_iter().find_map(|inode| self.take_of(inode, sought, Sought::is_copy_of))
     }
 
-    /// What is known of a file among those that had `inode`.
+    /// Looks up a file among the positions with `inode`.
     fn take_of<'a>(&mut self, inode: u64, sought: &Sought<'a>, is_it: fn(&Sought<'a>, &FilePosition) -> bool) -> Option<Begin> {
         let positions = self.open.get_mut(&inode)?;
         if let Some(at) = positions.iter().position(|position| *position.target_key == *sought.key && is_it(sought, position)) {
@@ -110,12 +110,12 @@ impl Known {
         positions.iter().find(|position| is_it(sought, position)).map(|other| Begin::At(other.offset))
     }
 
-    /// Takes what is known of a target's files, and was not taken.
+    /// Removes and returns a target's remaining positions.
     pub(crate) fn take_rest(&mut self, key: &str) -> Vec<FilePosition> {
         self.take_where(|position| &*position.target_key == key)
     }
 
-    /// Takes what `leave` says of files to be read on.
+    /// Removes and returns the positions for which `leave` is true.
     pub(crate) fn take_where(&mut self, mut leave: impl FnMut(&FilePosition) -> bool) -> Vec<FilePosition> {
         let mut taken = Vec::new();
         self.open.retain(|_, positions| {
@@ -132,7 +132,7 @@ impl Sought<'_> {
         *position.target_key == *self.key && self.is_same_file(position)
     }
 
-    /// By inode and content. The device is no proof against it: its number may be another after a boot.
+    /// Matches by inode and content. A different device does not rule out a match, because device numbers can change on reboot.
     fn is_same_file(&self, position: &FilePosition) -> bool {
         let here = position.device == self.device || position.path == self.path;
         debug_assert!(position.fingerprint.len as usize <= HEAD_BYTES);
@@ -142,7 +142,7 @@ impl Sought<'_> {
             && (here || position.fingerprint.len >= STRONG_BYTES)
     }
 
-    /// By directory and content: the file came with its whole volume out of a backup, or to another disk, and has a new inode.
+    /// Matches by directory and content. A file gets a new inode when its volume is restored from a backup or moved to another disk.
     fn is_copy_of(&self, position: &FilePosition) -> bool {
         position.path.parent() == self.path.parent()
             && position.compressed == self.compressed

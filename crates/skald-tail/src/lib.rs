@@ -1,18 +1,18 @@
-//! Following files that others write: which exist, which is which, what is new in them.
+//! Tails files: finds them, tracks their identity and reads new lines.
 //!
-//! The crate knows files and lines, nothing of labels or servers. A file is itself by device, inode and a fingerprint of its first bytes, not by its path, so it is
-//! followed through renames, and its path may hold another file a moment later.
+//! The crate deals with files and lines, not labels or servers. A file is identified by device, inode and a fingerprint of its first bytes,
+//! not by its path. So it is followed through renames, even if another file takes its path.
 //!
-//! A [`Tailer`] is driven by one thread: [`Tailer::round`] looks at what changed and hands out a bounded piece of each file that has unread bytes, in turn;
-//! [`Tailer::wait`] sleeps until more may be there. What it promises:
+//! One thread drives a [`Tailer`]. [`Tailer::round`] checks for changes and emits a bounded piece of each file with unread bytes,
+//! round-robin. [`Tailer::wait`] sleeps until there may be more. Guarantees:
 //!
-//! - A line that was readable is handed out, in the order of its file. After a restart with the positions that were reported, none is missing.
-//! - A file that left its path (renamed, deleted, replaced) stays open until it is read to its end and nothing was added to it for a while.
-//! - What stands before a reported position was handed out; the bytes of a line without its end stay behind the position.
-//! - Memory is bounded by the longest line and by the number of files, not by what is unread.
+//! - Every readable line is emitted, in file order. A restart from the reported positions loses none.
+//! - A file that left its path (renamed, deleted, replaced) stays open until it is fully read and has been idle for a while.
+//! - Everything before a reported position was emitted. The position stays before an unterminated line.
+//! - Memory depends on the longest line and the number of files, not on the amount of unread data.
 //!
-//! Code map: `glob` and `walk` find files, `watch` learns of changes (inotify), `reading` and `split` turn bytes into lines, `unpack` reads compressed files, `siblings` finds
-//! where a file went that is no longer at its path, `known` has the positions of an earlier process, `tailer` joins them.
+//! Code map: `glob` and `walk` find files, `watch` receives changes (inotify), `reading` and `split` turn bytes into lines, `unpack` reads
+//! compressed files, `siblings` finds rotated files, `known` holds positions from a previous run, and `tailer` ties them together.
 #![allow(
     clippy::disallowed_methods,
     reason = "files, directories and inotify of the real system are what this crate is about; its tests use temporary directories"

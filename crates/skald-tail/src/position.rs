@@ -5,17 +5,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Bytes at the beginning of a file that tell it from others.
+/// The number of leading bytes that identify a file.
 pub(crate) const HEAD_BYTES: usize = 1024;
 
-/// One file as one target reads it. Random when the file is first seen, and kept over restarts with its position.
+/// Identifies a reading: one file as read by one target. Chosen at random when the file is first seen, and saved with its position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u64);
 
-/// How far a file has been read, and how to know it again.
+/// A file's identity and how far it has been read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilePosition {
-    /// Which reading this is.
     pub id: FileId,
     /// Key of the target that reads it.
     pub target_key: Arc<str>,
@@ -27,7 +26,7 @@ pub struct FilePosition {
     pub inode: u64,
     /// Hash of its first bytes.
     pub fingerprint: Fingerprint,
-    /// The next unread byte; of a compressed file the number of lines read.
+    /// The next unread byte or, for a compressed file, the number of lines read.
     pub offset: u64,
     /// Whether the file is compressed, and `offset` counts lines.
     pub compressed: bool,
@@ -42,13 +41,13 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Of a file that begins with `head`.
+    /// The fingerprint of a file that starts with `head`.
     pub(crate) fn of(head: &[u8]) -> Self {
         let head = &head[..head.len().min(HEAD_BYTES)];
         if head.is_empty() { Fingerprint::default() } else { Fingerprint { len: head.len() as u32, hash: xxh3_64(head) } }
     }
 
-    /// Whether a file that begins with `head` may be the one that this was made of. True for any file when it was empty.
+    /// Whether a file that starts with `head` matches. An empty fingerprint matches any file.
     pub(crate) fn matches(&self, head: &[u8]) -> bool {
         head.get(..self.len as usize).is_some_and(|head| Self::of(head) == *self)
     }
@@ -72,7 +71,7 @@ impl Head {
     }
 }
 
-/// Fills `buffer` with what stands at `offset`; fewer bytes only at the end of the file.
+/// Fills `buffer` from `offset`. Reads less only at EOF.
 pub(crate) fn read_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
     let mut filled = 0;
     while filled < buffer.len() {

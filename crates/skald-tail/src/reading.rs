@@ -1,4 +1,4 @@
-//! One file as one target reads it.
+//! A reading: the state of one file for one target.
 
 mod packed;
 mod plain;
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Bytes of one file that are handed out in one turn.
+/// Maximum bytes emitted from one file per turn.
 pub(crate) const PIECE_BYTES: usize = 256 << 10;
 
 pub(crate) struct Reading {
@@ -26,69 +26,68 @@ pub(crate) struct Reading {
     pub id: FileId,
     /// Where it was last seen, as the target's pattern found it.
     pub path: Arc<Path>,
-    /// Where symbolic links lead from there.
+    /// The path with symbolic links resolved.
     pub real: Option<Arc<Path>>,
     pub device: u64,
     pub inode: u64,
     pub fingerprint: Fingerprint,
     pub coding: Coding,
-    /// The next unread byte, or the number of lines of a compressed file.
+    /// The next unread byte or, for a compressed file, the number of lines read.
     pub offset: u64,
-    /// No line ends before this place, so it need not be looked at again.
+    /// There is no newline between `offset` and here, so that range need not be searched again.
     scanned: u64,
-    /// Bytes of the file when it was last looked at.
+    /// The file size at the last check.
     pub size: u64,
-    /// When it was written, in nanoseconds, as last looked at from outside.
+    /// The last observed modification time, in nanoseconds.
     modified: i64,
     pub lines: u64,
     pub content: Content,
     pub place: Place,
     /// When something was last read.
     pub active: Duration,
-    /// Until when no line is wanted.
+    /// Reading is paused until then.
     pub not_before: Duration,
     pub queued: bool,
     /// The scan that found it last.
     pub seen: u32,
-    /// Nobody reports changes of it.
+    /// Set if the file has no change notifications.
     pub polled: bool,
-    /// An earlier reading of it handed out what stands before `offset`, and what is left was compressed since.
+    /// Set if the file was compressed after being read up to `offset`.
     pub packed_as: Option<Box<(Arc<Path>, Format)>>,
 }
 
-/// What stands between the reading and its bytes.
+/// How the reading accesses its file.
 pub(crate) enum Content {
-    /// Nothing: it is opened when needed.
+    /// Opened on demand.
     Closed,
     Plain(Open),
-    /// With a share in the number of such.
+    /// The `Arc` counts the files being decompressed.
     Unpacking(Box<Unpacker>, Arc<()>),
     /// A compressed file, read to its end.
     Unpacked,
 }
 
-/// An open file.
 pub(crate) struct Open {
     pub file: File,
-    /// A share in the number of open files.
+    /// Counts towards the number of open files.
     _held: Arc<()>,
 }
 
-/// Whether the path leads to the file.
+/// Whether the file is still at its path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
     At,
-    /// It does not, since then.
+    /// The file has left its path.
     Gone {
         since: Duration,
     },
-    /// No target wants the file any more, since then.
+    /// No target wants the file any more.
     Unwanted {
         since: Duration,
     },
 }
 
-/// What all turns share.
+/// State shared by all turns.
 pub(crate) struct Turns {
     pub buffer: Vec<u8>,
     pub line_bytes_max: usize,
@@ -103,7 +102,7 @@ impl Turns {
     pub(crate) fn new(line_bytes_max: usize) -> Self {
         Turns {
             buffer: Vec::new(),
-            // Whole code units of any encoding.
+            // Round down to whole code units in any encoding.
             line_bytes_max: line_bytes_max.max(16) & !3,
             stats: Stats::default(),
             now: Duration::ZERO,
@@ -113,7 +112,7 @@ impl Turns {
         }
     }
 
-    /// Files held open, but those that are being decompressed.
+    /// Open files, excluding those being decompressed.
     pub(crate) fn descriptors(&self) -> usize {
         Arc::strong_count(&self.open) - 1
     }
@@ -129,28 +128,28 @@ impl Turns {
 pub(crate) enum Turn {
     /// More can be read at once.
     More,
-    /// Everything there is was handed out.
+    /// Everything available was emitted.
     End,
-    /// A line was not taken.
+    /// The receiver refused a line.
     NoRoom,
-    /// No line is wanted for so long.
+    /// Pause the file for this long.
     Pause(Duration),
-    /// The path's file has other content now: it was truncated, or its inode belongs to a new file.
+    /// The content was replaced: the file was truncated, or its inode was reused.
     Replaced,
-    /// It is not where it was.
+    /// The file is no longer at its path.
     Missing,
     Failed(io::Error),
 }
 
 impl Reading {
-    /// Of the file that `meta` describes, from its beginning.
+    /// A reading from the start of the file that `meta` describes.
     pub(crate) fn new(target: Arc<Target>, id: FileId, path: Arc<Path>, meta: &Metadata) -> Self {
         let mut reading = Self::at_path(target, id, path);
         (reading.device, reading.inode, reading.size) = (meta.dev(), meta.ino(), meta.len());
         reading
     }
 
-    /// Of a file that is not known yet.
+    /// A reading whose file is not identified yet.
     pub(crate) fn at_path(target: Arc<Target>, id: FileId, path: Arc<Path>) -> Self {
         Reading {
             coding: target.coding,
@@ -177,7 +176,7 @@ impl Reading {
         }
     }
 
-    /// Reading goes on at `offset`.
+    /// Resumes at `offset`.
     pub(crate) fn start_at(&mut self, offset: u64, now: Duration) {
         self.offset = offset;
         self.scanned = offset;
@@ -209,18 +208,18 @@ impl Reading {
         }
     }
 
-    /// Whether the file was written since this was last asked, or is not as long as it was when it was read.
+    /// Whether the file was modified since the last call, or its size changed since the last read.
     pub(crate) fn has_changed(&mut self, meta: &Metadata) -> bool {
         let modified = meta.mtime().wrapping_mul(1_000_000_000).wrapping_add(meta.mtime_nsec());
         std::mem::replace(&mut self.modified, modified) != modified || self.size != meta.len()
     }
 
-    /// Where its directory entry really is.
+    /// The path with symbolic links resolved.
     pub(crate) fn real_path(&self) -> &Path {
         self.real.as_deref().unwrap_or(&self.path)
     }
 
-    /// Hands out a piece of what is unread; with `rest` also a last line without its end.
+    /// Emits a piece of the unread data. With `rest`, also emits an unterminated last line.
     pub(crate) fn turn(&mut self, rest: bool, turns: &mut Turns, lines: &mut dyn Lines) -> Turn {
         let turn = match (&self.packed_as, self.target.decompression) {
             (None, None) => self.plain_turn(rest, turns, lines),
@@ -236,7 +235,7 @@ impl Reading {
         turn.unwrap_or_else(|error| if error.kind() == io::ErrorKind::NotFound { Turn::Missing } else { Turn::Failed(error) })
     }
 
-    /// Whether a plain file still begins with what was read from it; what it gained is taken into the fingerprint.
+    /// Whether an uncompressed file still matches its fingerprint. Extends the fingerprint if the file has grown.
     fn check_head(&mut self, file: &File) -> io::Result<bool> {
         let head = Head::of(file)?;
         if !self.fingerprint.matches(head.bytes()) {
@@ -248,19 +247,19 @@ impl Reading {
         Ok(true)
     }
 
-    /// Takes in the fingerprint of a file that was nearly empty when it was last read.
+    /// Extends the fingerprint of a file that was nearly empty at the last read.
     pub(crate) fn note_head(&mut self) {
         if self.fingerprint.len < STRONG_BYTES && matches!(self.content, Content::Plain(_)) {
             let content = std::mem::replace(&mut self.content, Content::Closed);
             if let Content::Plain(open) = &content {
-                // What fails here fails again when the file is read.
+                // An error will recur when the file is read.
                 let _ = self.check_head(&open.file);
             }
             self.content = content;
         }
     }
 
-    /// Opens what is at the path, if that is still the file.
+    /// Opens the path if it still refers to this file.
     fn open_own(&mut self) -> io::Result<Option<File>> {
         let (file, meta) = siblings::open(&self.path)?;
         if (meta.dev(), meta.ino()) != (self.device, self.inode) {

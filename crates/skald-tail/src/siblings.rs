@@ -1,4 +1,4 @@
-//! Where a file went that is no longer at its path: rotated names beside it, also compressed.
+//! Finds a file that left its path among the rotated files next to it, including compressed ones.
 
 use crate::position::{FilePosition, Fingerprint, Head};
 use crate::target::Format;
@@ -10,10 +10,10 @@ use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _, OpenOptionsExt as _}
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// Compressed files that are looked into for one lost file; the newest first.
+/// Maximum compressed files searched for one missing file, newest first.
 const UNPACKED_MAX: usize = 16;
 
-/// A file beside another.
+/// A file in the same directory.
 #[derive(Debug)]
 pub(crate) struct Sibling {
     pub path: PathBuf,
@@ -21,13 +21,13 @@ pub(crate) struct Sibling {
     pub inode: u64,
     pub size: u64,
     pub modified: SystemTime,
-    /// When it came to be, where the file system knows.
+    /// The creation time, if the file system records it.
     pub created: Option<SystemTime>,
-    /// How it is compressed, by its name.
+    /// The compression format, from the file name.
     pub format: Option<Format>,
 }
 
-/// Opens a file for reading, and nothing that is none. Does not wait for the writer of a pipe.
+/// Opens a regular file for reading and rejects anything else. Does not block on a FIFO.
 pub(crate) fn open(path: &Path) -> io::Result<(File, Metadata)> {
     let flags = rustix::fs::OFlags::NONBLOCK | rustix::fs::OFlags::NOCTTY;
     let file = fs::OpenOptions::new().read(true).custom_flags(flags.bits() as i32).open(path)?;
@@ -35,7 +35,7 @@ pub(crate) fn open(path: &Path) -> io::Result<(File, Metadata)> {
     if meta.is_file() { Ok((file, meta)) } else { Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file")) }
 }
 
-/// The directory that really holds what is, or was, at `path`, and the name there.
+/// Resolves symbolic links in `path`, even if the target no longer exists.
 pub(crate) fn real_path(path: &Path) -> PathBuf {
     if let Ok(real) = fs::canonicalize(path) {
         return real;
@@ -52,7 +52,7 @@ pub(crate) fn by_inode(path: &Path, inode: u64) -> Option<PathBuf> {
     entries.flatten().find(|entry| entry.ino() == inode && entry.file_type().is_ok_and(|kind| kind.is_file())).map(|entry| entry.path())
 }
 
-/// The files of one directory by their inodes, listed once for many questions in a row.
+/// A cached directory listing by inode, for repeated lookups.
 #[derive(Default)]
 pub(crate) struct Listing {
     directory: PathBuf,
@@ -60,7 +60,7 @@ pub(crate) struct Listing {
 }
 
 impl Listing {
-    /// Whether the file that the position is from is in its directory still, under whichever name.
+    /// Whether the position's file is still in its directory, under any name.
     pub(crate) fn has(&mut self, position: &FilePosition) -> bool {
         let own = real_path(&position.path);
         let Some(directory) = own.parent() else { return false };
@@ -77,7 +77,7 @@ impl Listing {
     }
 }
 
-/// Rotated files of `path`, the one written last first.
+/// The rotated files of `path`, most recently modified first.
 pub(crate) fn rotated(path: &Path) -> Vec<Sibling> {
     let (Some(directory), Some(name)) = (path.parent(), path.file_name().and_then(|name| name.to_str())) else { return Vec::new() };
     let mut siblings = Vec::new();
@@ -100,7 +100,7 @@ pub(crate) fn rotated(path: &Path) -> Vec<Sibling> {
     siblings
 }
 
-/// Among `siblings` the newest that begins with the bytes of `fingerprint` and is longer than `offset`, as far as that can be told.
+/// The newest sibling that matches `fingerprint` and, unless it is compressed, is long enough for `offset`.
 pub(crate) fn by_content(siblings: &[Sibling], fingerprint: Fingerprint, offset: u64) -> Option<&Sibling> {
     if fingerprint.len == 0 {
         return None;
@@ -113,7 +113,7 @@ pub(crate) fn by_content(siblings: &[Sibling], fingerprint: Fingerprint, offset:
     })
 }
 
-/// Whether the file, or what it holds compressed, begins with the bytes of `fingerprint`.
+/// Whether the file's decompressed content matches `fingerprint`.
 pub(crate) fn begins_with(sibling: &Sibling, fingerprint: Fingerprint) -> bool {
     let Ok((file, _)) = open(&sibling.path) else { return false };
     match sibling.format {
@@ -122,7 +122,8 @@ pub(crate) fn begins_with(sibling: &Sibling, fingerprint: Fingerprint) -> bool {
     }
 }
 
-/// Whether `other` is what a rotation makes of `name`, and how that is compressed: `app.log.1`, `app.log-20240131.gz`, `app-20240131.log`, `app.log.old`.
+/// If `other` is a rotated name of `name`, returns its compression format. Examples: `app.log.1`, `app.log-20240131.gz`,
+/// `app-20240131.log`, `app.log.old`.
 fn rotated_name(name: &str, other: &str) -> Option<Option<Format>> {
     let endings = [(".gz", Format::Gzip), (".zst", Format::Zstd), (".bz2", Format::Bzip2), (".lz4", Format::Lz4)];
     let packed = endings.iter().find_map(|(ending, format)| Some((other.strip_suffix(ending)?, *format)));

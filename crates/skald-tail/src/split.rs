@@ -1,25 +1,25 @@
-//! Bytes to lines.
+//! Splits bytes into lines.
 
 use crate::coding::Coding;
 use crate::tailer::Flow;
 
-/// What was done with a piece of a file.
+/// The result of splitting a piece of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Handed {
-    /// Bytes that were handed out or skipped; the rest comes again.
+    /// Bytes emitted or skipped. The rest is read again.
     pub bytes: usize,
-    /// Lines handed out.
+    /// Lines emitted.
     pub lines: u64,
-    /// Those with bytes that are no characters.
+    /// Lines in which invalid bytes were replaced.
     pub replaced: u64,
-    /// NUL bytes before lines, left out.
+    /// Leading NUL bytes skipped.
     pub nuls: u64,
-    /// What the last line was answered with.
+    /// The receiver's response to the last line.
     pub flow: Flow,
 }
 
 impl Handed {
-    /// With what was done after it.
+    /// Combines this result with the following one.
     pub(crate) fn and(self, next: Handed) -> Self {
         Handed {
             bytes: self.bytes + next.bytes,
@@ -31,9 +31,9 @@ impl Handed {
     }
 }
 
-/// Hands out the lines of `bytes` with where they begin, until one is not taken at once. What follows the last end of a line is left.
+/// Emits each line with its offset until the receiver pauses or refuses. Bytes after the last newline are not consumed.
 ///
-/// NUL bytes before a line are left out: they are what a file system fills holes with, when a writer goes on at its old place in a truncated file, or after a power cut.
+/// Leading NUL bytes are skipped. They are holes in the file, left by a power cut or by a writer that kept its offset after a truncation.
 pub(crate) fn hand_out(bytes: &[u8], coding: Coding, line: &mut dyn FnMut(usize, &str) -> Flow) -> Handed {
     let mut handed = Handed { bytes: 0, lines: 0, replaced: 0, nuls: 0, flow: Flow::Go };
     if coding == Coding::Utf8 {
@@ -52,7 +52,7 @@ pub(crate) fn hand_out(bytes: &[u8], coding: Coding, line: &mut dyn FnMut(usize,
     handed
 }
 
-/// Hands out all of `bytes` as one line, or as a part of one.
+/// Emits all of `bytes` as one line or partial line.
 pub(crate) fn hand_out_whole(bytes: &[u8], coding: Coding, line: &mut dyn FnMut(usize, &str) -> Flow) -> Handed {
     let mut handed = Handed { bytes: 0, lines: 0, replaced: 0, nuls: 0, flow: Flow::Go };
     if bytes.iter().all(|byte| *byte == 0) {
@@ -62,7 +62,7 @@ pub(crate) fn hand_out_whole(bytes: &[u8], coding: Coding, line: &mut dyn FnMut(
     handed
 }
 
-/// The way of nearly all lines: checked for UTF-8 together, cut without a copy.
+/// The fast path: lines validated as UTF-8 in bulk and split without copying.
 fn text_lines(text: &str, handed: &mut Handed, line: &mut dyn FnMut(usize, &str) -> Flow) {
     for end in memchr::memchr_iter(b'\n', text.as_bytes()) {
         let nuls = leading_nuls(&text.as_bytes()[handed.bytes..end]);
@@ -82,7 +82,7 @@ fn text_lines(text: &str, handed: &mut Handed, line: &mut dyn FnMut(usize, &str)
     }
 }
 
-/// One line that begins at `handed.bytes` and is the rest of `bytes`; the following begins at `next`.
+/// Emits `bytes` from `handed.bytes` on as one line. The following line starts at `next`.
 fn one(bytes: &[u8], next: usize, coding: Coding, handed: &mut Handed, line: &mut dyn FnMut(usize, &str) -> Flow) {
     let nuls = leading_nuls(&bytes[handed.bytes..]);
     let nuls = if coding.width() == 1 { nuls } else { 0 };

@@ -1,4 +1,4 @@
-//! All files of a process, in rounds.
+//! Tails all files of a process, in rounds.
 
 mod api;
 mod changes;
@@ -26,19 +26,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// Directories are not all looked at more often than this, whatever happens to them.
+/// Minimum interval between full directory scans.
 const SCAN_PAUSE: Duration = Duration::from_millis(500);
 
-/// Time between two looks at each file, whether or not a change of it was reported.
+/// Interval at which every file is checked, even without a change notification.
 const THOROUGH_PERIOD: Duration = Duration::from_secs(60);
 
-/// Time between two looks at whether files still exist that no target reads.
+/// Interval for checking whether files without a target still exist.
 const FORGET_PERIOD: Duration = Duration::from_secs(600);
 
-/// When a line is offered again that was not taken, unless woken earlier.
+/// Delay before a refused line is offered again, unless the tailer is woken earlier.
 const RETRY: Duration = Duration::from_millis(250);
 
-/// Follows the files of all targets. Owned by one thread; nothing happens but in its calls.
+/// Tails the files of all targets. It is owned by one thread and does no background work.
 pub struct Tailer {
     config: TailConfig,
     random: Arc<dyn Random>,
@@ -49,12 +49,12 @@ pub struct Tailer {
     readings: FxHashMap<FileId, Box<Reading>>,
     /// Target, device, inode.
     by_identity: FxHashMap<(u32, u64, u64), FileId>,
-    /// Readings of files that are at their path, by that path and by where symbolic links lead from it.
+    /// Readings of files that are at their path, indexed by both the path and its resolved form.
     paths: FxHashMap<Arc<Path>, Vec<FileId>>,
-    /// Readings of targets that went, by device and inode: another target may want the file.
+    /// Readings of removed targets, by device and inode, because another target may take the file over.
     unwanted: FxHashMap<(u64, u64), Vec<FileId>>,
     known: Known,
-    /// What this round has listed.
+    /// The directory listing cached for this round.
     listing: Listing,
     /// Keys of targets whose known files were not all looked for yet.
     unsearched: Vec<Arc<str>>,
@@ -74,15 +74,15 @@ pub struct Tailer {
     forget_due: Option<Duration>,
     poll_due: Duration,
     poll_period: Duration,
-    /// Paths that could not be opened, said once.
+    /// Paths that failed to open, so that each is logged once.
     unopened: FxHashSet<Arc<Path>>,
 }
 
 impl Tailer {
-    /// Knows the positions that an earlier process reported, and those that promtail left; follows nothing yet.
+    /// Creates a tailer without targets. `known` holds positions from a previous run, and `plain` those left by promtail.
     ///
     /// # Errors
-    /// The system gives no descriptor to be woken by. Without inotify, files are polled.
+    /// The wake-up descriptor cannot be created. Missing inotify is not an error: files are polled instead.
     pub fn new(config: TailConfig, random: Arc<dyn Random>, known: Vec<FilePosition>, plain: HashMap<PathBuf, u64>) -> io::Result<Tailer> {
         Ok(Tailer {
             watcher: Watcher::new(config.inotify)?,
@@ -115,8 +115,9 @@ impl Tailer {
         })
     }
 
-    /// Replaces the targets; the next round looks for their files. Those of the same key go on undisturbed. Files of a target that went are read to their end, unless another one of
-    /// the new ones wants them, and goes on where the old one was. A target that fails [`FileTarget::check`] is left out.
+    /// Replaces the targets; the next round scans for their files. Targets with an unchanged key are not affected. Files of a removed
+    /// target are read to the end, unless a new target takes them over at the same offset. A target that fails [`FileTarget::check`] is
+    /// skipped.
     pub fn set_targets(&mut self, targets: Vec<FileTarget>) {
         let mut old: FxHashMap<Arc<str>, Arc<Target>> = self.targets.drain(..).map(|target| (target.key.clone(), target)).collect();
         let mut keys = FxHashSet::default();
@@ -144,8 +145,8 @@ impl Tailer {
         self.scan_soon();
     }
 
-    /// One round: what changed, the directories when due, a bounded piece of each file with unread bytes. Says when to call again.
-    /// `now` is monotonic; `wall` is compared with the times of files.
+    /// Handles changes, scans the directories if due, and reads a bounded piece of each file with unread bytes. Returns when to call again.
+    /// `now` is monotonic; `wall` is compared with file timestamps.
     pub fn round(&mut self, now: Duration, wall: Timestamp, lines: &mut dyn Lines) -> Next {
         self.turns.now = now;
         self.turns.wall = wall;
@@ -169,12 +170,12 @@ impl Tailer {
         next
     }
 
-    /// Waits until a file may have changed, for `at_most`, or until woken. Lets changes gather for up to 50 ms, so that many small ones cost one round.
+    /// Waits up to `at_most` for a change or a wake-up. Coalesces changes for up to 50 ms, so that many small ones cost one round.
     pub fn wait(&mut self, at_most: Duration) {
         self.watcher.wait(at_most);
     }
 
-    /// Something that ends [`Tailer::wait`] from another thread.
+    /// A handle that interrupts [`Tailer::wait`] from another thread.
     pub fn waker(&self) -> Waker {
         self.watcher.waker()
     }
@@ -184,7 +185,7 @@ impl Tailer {
         self.readings.values().map(|reading| FileStatus::of(reading)).collect()
     }
 
-    /// Counts since the start, and what is held now.
+    /// Counters since startup, and current gauges.
     pub fn stats(&self) -> Stats {
         Stats {
             files: self.readings.len(),
@@ -207,7 +208,7 @@ impl Tailer {
         Next::At([poll, pause, retry].into_iter().flatten().fold(self.scan_due, Duration::min))
     }
 
-    /// Gives up positions of files that no target reads and that do not exist.
+    /// Drops the positions of files that have no target and no longer exist.
     fn forget(&mut self, lines: &mut dyn Lines) {
         self.forget_due = Some(self.turns.now + FORGET_PERIOD);
         let keys: FxHashSet<&str> = self.targets.iter().map(|target| &*target.key).collect();
@@ -220,7 +221,7 @@ impl Tailer {
         }
     }
 
-    /// The target of a reading went.
+    /// Marks a reading whose target was removed.
     fn unwant(&mut self, id: FileId) {
         self.leave_paths(id);
         if let Some(reading) = self.readings.get_mut(&id)
@@ -233,7 +234,6 @@ impl Tailer {
         }
     }
 
-    /// Lets go of a reading.
     fn close(&mut self, id: FileId, why: Closed, lines: &mut dyn Lines) {
         self.leave_paths(id);
         self.forget_unwanted(id);
@@ -270,7 +270,7 @@ impl Tailer {
     }
 }
 
-/// Whether a file that was let go of still has a name.
+/// Whether an open file still has a directory entry.
 fn exists(content: &Content) -> bool {
     use std::os::unix::fs::MetadataExt as _;
     matches!(content, Content::Plain(open) if open.file.metadata().is_ok_and(|meta| meta.nlink() > 0))

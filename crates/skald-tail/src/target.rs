@@ -8,9 +8,10 @@ use std::time::Duration;
 /// Which files to read, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileTarget {
-    /// Tells it from other targets, over restarts too; positions belong to it.
+    /// Identifies the target, also across restarts. Positions are saved under it.
     pub key: Arc<str>,
-    /// Path or glob (`*`, `**`, `?`, `[…]`, `{a,b}`). Taken as it is when it names a file. A relative one counts from the working directory.
+    /// A path or glob (`*`, `**`, `?`, `[…]`, `{a,b}`). It is taken literally if it names a file. A relative one starts at the working
+    /// directory.
     pub path: String,
     /// Glob of paths that are left out.
     pub exclude: Option<String>,
@@ -21,10 +22,10 @@ pub struct FileTarget {
 }
 
 impl FileTarget {
-    /// Whether the target can be read at all.
+    /// Validates the target.
     ///
     /// # Errors
-    /// A glob that is none, or an unknown encoding.
+    /// An invalid glob or an unknown encoding.
     pub fn check(&self) -> Result<(), TargetError> {
         Target::new(self, 0).map(drop)
     }
@@ -34,26 +35,24 @@ impl FileTarget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Decompression {
     pub format: Format,
-    /// How long a file must not have been written until it is read.
+    /// How long a file must be unmodified before it is read.
     pub initial_delay: Duration,
 }
 
 /// A compression format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// gzip, also several members.
+    /// Multi-member files are supported.
     Gzip,
     Zlib,
-    /// bzip2.
     Bzip2,
-    /// Zstandard.
     Zstd,
     /// LZ4 frames.
     Lz4,
 }
 
 impl Format {
-    /// By the name that the configuration uses.
+    /// Parses a format name from the configuration.
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             "gz" => Format::Gzip,
@@ -66,7 +65,7 @@ impl Format {
     }
 }
 
-/// Whether files can be read that are in the encoding of this IANA name.
+/// Checks that the encoding with this IANA name is supported.
 ///
 /// # Errors
 /// [`TargetError::Encoding`]
@@ -77,12 +76,11 @@ pub fn check_encoding(name: &str) -> Result<(), TargetError> {
 /// Why a target cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
-    /// The path or the exclusion is no glob.
+    /// The path or the exclusion is not a valid glob.
     #[error("glob {pattern:?}: {problem}")]
     Pattern {
         /// As it was given.
         pattern: String,
-        /// What is wrong.
         problem: String,
     },
     /// No such encoding.
@@ -94,7 +92,6 @@ pub enum TargetError {
 }
 
 impl TargetError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Pattern { .. } | Self::Encoding { .. } => ErrorKind::InvalidInput,
@@ -105,7 +102,7 @@ impl TargetError {
 /// A target, compiled.
 #[derive(Debug)]
 pub(crate) struct Target {
-    /// Ascends with each target of a process.
+    /// A sequence number, unique within the process.
     pub number: u32,
     pub key: Arc<str>,
     pub pattern: Pattern,

@@ -4,26 +4,26 @@ use crate::target::Format;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read};
 
-/// A file being decompressed, and the bytes that are not handed out yet.
+/// A file being decompressed, with the bytes not yet emitted.
 pub(crate) struct Unpacker {
     reader: Box<dyn Read + Send>,
     /// Decompressed bytes from `start` on.
     pub pending: Vec<u8>,
-    /// Place of the first pending byte in the decompressed file.
+    /// The offset of the first pending byte in the decompressed file.
     pub start: u64,
-    /// No more will come.
+    /// Set at EOF or after an error.
     pub ended: bool,
-    /// Lines that were cut off its beginning.
+    /// Lines consumed so far.
     pub lines: u64,
 }
 
 impl Unpacker {
-    /// Memory is bounded by what the format allows: 128 MiB for Zstandard at its widest, single megabytes else.
+    /// Memory is bounded by the format: 128 MiB for Zstandard's largest window, a few megabytes otherwise.
     pub(crate) fn new(file: File, format: Format) -> io::Result<Self> {
         Ok(Unpacker { reader: reader(file, format)?, pending: Vec::new(), start: 0, ended: false, lines: 0 })
     }
 
-    /// Decompresses until `len` bytes are pending, or the file ends. An error leaves what came before it.
+    /// Decompresses until `len` bytes are pending or the file ends. On error, the bytes decoded so far are kept.
     pub(crate) fn fill(&mut self, len: usize) -> io::Result<()> {
         let missing = len.saturating_sub(self.pending.len());
         if missing == 0 || self.ended {
@@ -34,7 +34,7 @@ impl Unpacker {
         read.map(drop)
     }
 
-    /// Lets go of the first `count` pending bytes.
+    /// Discards the first `count` pending bytes.
     pub(crate) fn consume(&mut self, count: usize) {
         self.pending.drain(..count);
         self.start += count as u64;
@@ -59,7 +59,7 @@ fn reader(file: File, format: Format) -> io::Result<Box<dyn Read + Send>> {
     })
 }
 
-/// All frames of a file; the decoder says "end" after each.
+/// Reads all frames of a file. The decoder itself reports EOF after each.
 struct Lz4Frames(lz4_flex::frame::FrameDecoder<BufReader<File>>);
 
 impl Read for Lz4Frames {

@@ -1,4 +1,4 @@
-//! Which files the patterns of all targets find: each directory is looked at once for all of them, and watched.
+//! Finds the files that match the targets' patterns. Each directory is listed once for all targets, and watched.
 
 use crate::glob::Part;
 use crate::target::Target;
@@ -11,10 +11,10 @@ use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Directories below a `**` are followed this far.
+/// Maximum depth for `**`.
 const DEPTH_MAX: usize = 64;
 
-/// A target waits in a directory for a name that matches a part of its pattern.
+/// A component of a target's pattern, to be matched against the names in a directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Interest {
     /// Index in the list of targets.
@@ -26,7 +26,7 @@ struct Interest {
 struct Directory {
     path: Arc<Path>,
     interests: Vec<Interest>,
-    /// Names that, when they come, are directories on the way to the first of a pattern.
+    /// Missing subdirectories on the way to a pattern's base directory.
     awaited: Vec<OsString>,
     watch: Option<i32>,
     /// Whether files in it are read.
@@ -39,7 +39,7 @@ pub(crate) struct Found {
     /// Index in the list of targets.
     pub target: u32,
     pub path: Arc<Path>,
-    /// As the directory has it; none for what may be a symbolic link.
+    /// From the directory entry; `None` for a possible symbolic link.
     pub inode: Option<u64>,
 }
 
@@ -49,11 +49,11 @@ pub(crate) struct Tree {
     directories: Vec<Directory>,
     by_path: FxHashMap<Arc<Path>, usize>,
     by_watch: FxHashMap<i32, Vec<usize>>,
-    /// A pattern begins behind a symbolic link, or finds one that leads nowhere: where they lead may change without a report.
+    /// Set if a pattern's base is reached through a symbolic link, or a match is a dangling link. Link targets can change without an event.
     linked: bool,
 }
 
-/// A name in a directory, looked at no closer than needed.
+/// A directory entry whose metadata is only read on demand.
 struct Entry {
     path: PathBuf,
     name: OsString,
@@ -70,7 +70,7 @@ enum Kind {
 }
 
 impl Tree {
-    /// Looks at all directories anew.
+    /// Scans all directories.
     pub(crate) fn scan(&mut self, targets: &[Arc<Target>], watcher: &mut Watcher) -> Vec<Found> {
         let old: Vec<i32> = std::mem::take(self).by_watch.into_keys().collect();
         let mut walk = Walk { tree: self, targets, watcher, found: Vec::new(), pending: Vec::new() };
@@ -87,7 +87,7 @@ impl Tree {
         found
     }
 
-    /// What a name that came into a watched directory means to the targets; also whether a scan is needed.
+    /// Handles a new name in a watched directory. Returns the matches and whether a scan is needed.
     pub(crate) fn appeared(&mut self, watch: i32, name: &OsStr, targets: &[Arc<Target>], watcher: &mut Watcher) -> (Vec<Found>, bool) {
         let mut walk = Walk { tree: self, targets, watcher, found: Vec::new(), pending: Vec::new() };
         let mut awaited = false;
@@ -106,7 +106,7 @@ impl Tree {
         self.by_watch.get(&watch).into_iter().flatten().map(move |index| self.directories[*index].path.join(name))
     }
 
-    /// Has changes of the files in `directory` reported though no pattern leads there; false: they have to be polled.
+    /// Watches the files in `directory` even if no pattern leads there. Returns false if they must be polled.
     pub(crate) fn watch_files(&mut self, directory: &Path, watcher: &mut Watcher) -> bool {
         let index = self.directory(directory);
         if !self.directories[index].files {
@@ -121,7 +121,7 @@ impl Tree {
         self.by_watch.contains_key(&watch)
     }
 
-    /// Whether every change of what the patterns find is reported.
+    /// Whether inotify covers every change to the patterns' matches.
     pub(crate) fn is_all_watched(&self) -> bool {
         !self.linked && self.directories.iter().all(|directory| directory.watch.is_some())
     }
@@ -159,13 +159,13 @@ impl Tree {
     }
 }
 
-/// One look at directories, all or some.
+/// One full or partial directory walk.
 struct Walk<'a> {
     tree: &'a mut Tree,
     targets: &'a [Arc<Target>],
     watcher: &'a mut Watcher,
     found: Vec<Found>,
-    /// Directories to be looked at, with the interests that are new there.
+    /// Directories to visit, with their new interests.
     pending: Vec<(usize, Vec<Interest>)>,
 }
 
@@ -224,7 +224,7 @@ impl Walk<'_> {
         }
         if !new.is_empty() {
             directory.files |= files;
-            // Before the listing, so that nothing comes unseen between the two.
+            // Watch before listing, so that no new file is missed.
             self.tree.watch(index, self.watcher);
             self.pending.push((index, new));
         }
@@ -239,14 +239,14 @@ impl Walk<'_> {
             if open.is_empty() {
                 continue;
             }
-            // What cannot be listed now is tried again at the next scan.
+            // A directory that cannot be listed is retried at the next scan.
             for entry in fs::read_dir(&path).into_iter().flatten().flatten() {
                 self.entry(&Entry::listed(&entry), &open);
             }
         }
     }
 
-    /// Interests in one name need no listing.
+    /// Literal names are looked up without listing the directory.
     fn named(&mut self, path: &Path, interests: Vec<Interest>) {
         let mut by_name: FxHashMap<OsString, Vec<Interest>> = FxHashMap::default();
         for interest in interests {
@@ -334,7 +334,7 @@ impl Entry {
         self.plain.map(|(kind, _)| kind).or_else(|| *self.followed.get_or_init(followed))
     }
 
-    /// Whether going down from here ends: not by a link to where the way came from.
+    /// Whether it is safe to descend: not too deep, and not a link to an ancestor.
     fn may_be_entered(&self) -> bool {
         if self.path.components().count() > DEPTH_MAX {
             return false;

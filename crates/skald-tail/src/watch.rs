@@ -1,4 +1,4 @@
-//! Learning of changes from the system: one inotify instance for all directories.
+//! Change notifications, with one inotify instance for all directories.
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec};
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// After the first change more are let come for this long, so that many small writes cost one round.
+/// How long changes are coalesced, so that many small writes cost one round.
 const GATHER: Duration = Duration::from_millis(50);
 
-/// File systems that nobody but this system writes to, by the number that `statfs` gives. On others, and on those that are not known, files may change without a report.
+/// Local file systems, by `statfs` magic number. On any other, files may change without an inotify event.
 const LOCAL_FILE_SYSTEMS: [(u64, &str); 23] = [
     (0xef53, "ext2, ext3, ext4"),
     (0x5846_5342, "xfs"),
@@ -55,7 +55,7 @@ pub(crate) struct Event {
 pub(crate) enum Change {
     /// Bytes were written to the file of that name.
     Written,
-    /// The name came, went, or leads elsewhere.
+    /// The name was created, removed or replaced.
     Name,
     /// The directory itself was moved or removed.
     Directory,
@@ -63,13 +63,13 @@ pub(crate) enum Change {
     Overflow,
 }
 
-/// The inotify instance, and the means to wait.
+/// The inotify instance and a wake-up descriptor.
 pub(crate) struct Watcher {
     inotify: Option<OwnedFd>,
     wake: Arc<OwnedFd>,
     buffer: Box<[MaybeUninit<u8>]>,
     warned: bool,
-    /// Whether the last round left nothing to do, so that changes may gather.
+    /// Whether the last round left no work, so that changes can be coalesced.
     pub calm: bool,
 }
 
@@ -105,7 +105,7 @@ impl Watcher {
         Waker(self.wake.clone())
     }
 
-    /// Asks for changes of the names in `directory`, and of the files when `written`. None: it has to be polled.
+    /// Watches the names in `directory` and, with `written`, writes to its files. Returns `None` if it must be polled.
     pub(crate) fn watch(&mut self, directory: &Path, written: bool) -> Option<i32> {
         let inotify = self.inotify.as_ref()?;
         if !rustix::fs::statfs(directory).is_ok_and(|system| is_local(system.f_type as u64)) {
@@ -127,12 +127,12 @@ impl Watcher {
 
     pub(crate) fn unwatch(&self, watch: i32) {
         if let Some(inotify) = &self.inotify {
-            // It fails when the directory is gone, and the watch with it.
+            // This fails if the directory was deleted, which already removed the watch.
             let _ = inotify::remove_watch(inotify, watch);
         }
     }
 
-    /// What has changed since the last call. The system holds 16,384 changes by default, and says so when there were more.
+    /// The events since the last call. The kernel queues 16,384 by default and reports an overflow beyond that.
     pub(crate) fn events(&mut self) -> Vec<Event> {
         let mut events = Vec::new();
         let Some(inotify) = &self.inotify else { return events };
@@ -170,7 +170,7 @@ impl Watcher {
         if let (true, Some(inotify)) = (changes, &self.inotify) {
             sources.push(PollFd::new(inotify, PollFlags::IN));
         }
-        // An interrupted wait is a short one, and the caller goes round again.
+        // An interrupted wait just returns early; the caller loops.
         let _ = rustix::event::poll(&mut sources, Some(&timeout));
         let woken = !sources[0].revents().is_empty();
         if woken {

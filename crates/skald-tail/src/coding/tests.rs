@@ -25,7 +25,7 @@ fn names_are_those_of_iana() {
     ] {
         assert!(Coding::named(name).is_ok(), "{name}");
     }
-    // The last is one of mainframes, in which a line ends with another byte.
+    // The last is a mainframe encoding with a different newline byte.
     for name in ["utf-9", "replacement", "iso-2022-kr", "cp", "IBM037"] {
         assert!(Coding::named(name).is_err(), "{name}");
     }

@@ -14,7 +14,7 @@ fn position(key: &str, inode: u64, content: &[u8]) -> FilePosition {
     }
 }
 
-/// What a file of target `t` with inode 7 begins with.
+/// Where reading starts for a file of target `t` with inode 7.
 fn taken(known: &mut Known, device: u64, path: &str, head: &[u8]) -> &'static str {
     taken_as(known, Sought { key: "t", path: Path::new(path), device, inode: 7, head, compressed: false, is_copy: &|_| true })
 }

@@ -16,7 +16,7 @@ use tracing::warn;
 /// Compressed files that are open at a time; each may need megabytes.
 const UNPACKING_MAX: usize = 2;
 
-/// When a file is looked at again that has to wait for others.
+/// Retry delay for a file that waits for a decompression slot.
 const TURN_WAIT: Duration = Duration::from_millis(100);
 
 impl Reading {
@@ -28,7 +28,7 @@ impl Reading {
         let written = std::fs::metadata(&self.path).and_then(|meta| meta.modified()).ok()?;
         let written = written.duration_since(std::time::UNIX_EPOCH).ok()?;
         let ready = Timestamp(written.as_nanos() as i64).plus(delay);
-        // By a clock that was set back it may seem written in the future.
+        // The modification time may be in the future if the clock was set back.
         let wait = Duration::from_nanos(u64::try_from(ready.0.saturating_sub(turns.wall.0)).unwrap_or(0)).min(delay);
         (!wait.is_zero()).then_some(wait)
     }
@@ -59,7 +59,7 @@ impl Reading {
         Ok(turn)
     }
 
-    /// Hands out a piece. A damaged file ends where the damage begins; it is read on when it changes.
+    /// Emits a piece. Reading stops at corrupt data and resumes when the file changes.
     fn unpack(&mut self, unpacker: &mut Unpacker, turns: &mut Turns, lines: &mut dyn Lines) -> Turn {
         if self.packed_as.is_some() && unpacker.start < self.offset {
             return Self::pass_over(unpacker, self.offset);
@@ -87,7 +87,7 @@ impl Reading {
         }
     }
 
-    /// Gets a piece nearer to the byte where an earlier reading ended.
+    /// Skips up to one piece towards `offset`, where an earlier reading stopped.
     fn pass_over(unpacker: &mut Unpacker, offset: u64) -> Turn {
         let filled = unpacker.fill(PIECE_BYTES);
         let over = unpacker.pending.len().min((offset - unpacker.start) as usize);

@@ -1,4 +1,4 @@
-//! Files as they are: read at an offset into a buffer that all files share.
+//! Uncompressed files, read at an offset into a buffer that all files share.
 
 use super::{Content, PIECE_BYTES, Reading, Turn, Turns};
 use crate::position::read_at;
@@ -9,10 +9,10 @@ use std::io;
 
 /// What is in the buffer.
 struct Loaded {
-    /// Place of its first byte in the file.
+    /// The file offset of its first byte.
     from: u64,
     len: usize,
-    /// There may be more behind it.
+    /// More data may follow.
     full: bool,
 }
 
@@ -37,7 +37,7 @@ impl Reading {
 
     fn read_into(&mut self, file: &File, buffer: &mut Vec<u8>, rest: bool, turns: &mut Turns, lines: &mut dyn Lines) -> io::Result<Turn> {
         let loaded = self.load(file, buffer, turns.line_bytes_max, rest)?;
-        // After the bytes, so that they are the file's own: had it been truncated and filled again before, its head would tell.
+        // Check the head after reading: if the file was truncated and rewritten before the read, the head shows it.
         if !self.check_head(file)? {
             return Ok(Turn::Replaced);
         }
@@ -59,10 +59,10 @@ impl Reading {
         })
     }
 
-    /// Loads what is unread: up to a piece, and more only until a line of it ends or is too long.
+    /// Loads one piece of unread data, or more if needed to reach a newline or the line size limit.
     ///
-    /// When it is known that no line ends in the much before `scanned`, what follows is looked at first, and is all that is loaded when no line ends in it either: a line that grows slowly
-    /// is not loaded again and again.
+    /// If a long range before `scanned` is known to have no newline, only the new data is loaded until that has one. This avoids reloading
+    /// a slowly growing line again and again.
     fn load(&mut self, file: &File, buffer: &mut Vec<u8>, line_bytes_max: usize, rest: bool) -> io::Result<Loaded> {
         let piece = PIECE_BYTES.min(line_bytes_max);
         if buffer.len() < piece {
@@ -110,7 +110,7 @@ impl Reading {
         handed
     }
 
-    /// No line ends before `place`, nor within the code unit that it cuts.
+    /// Records that there is no newline before `place`, rounded down to a code unit.
     fn scan_to(&mut self, place: u64) {
         self.scanned = place - (place - self.offset) % self.coding.width() as u64;
     }

@@ -6,28 +6,28 @@ use std::time::Duration;
 
 /// Takes the lines of all files. Calls come from [`Tailer::round`](crate::Tailer::round) only.
 pub trait Lines {
-    /// A file was found, before its first line.
+    /// Called when a file is found, before its first line.
     fn opened(&mut self, file: &OpenedFile<'_>);
 
-    /// One line without its end (`\n`; a `\r` before it stays). `start` is the place of its first byte, or its number in a compressed file, counted from 0. What was no
-    /// character is replaced.
+    /// One line without its `\n`; a preceding `\r` is kept. `start` is its byte offset or, in a compressed file, its 0-based line number.
+    /// Invalid bytes are replaced.
     fn line(&mut self, file: FileId, start: u64, line: &str) -> Flow;
 
-    /// After a run of lines of one file: everything before `position.offset` was handed out.
+    /// Called after a run of lines from one file. Everything before `position.offset` was emitted.
     fn caught_up(&mut self, file: FileId, position: &FilePosition);
 
-    /// No more will come of this reading. Also called for a known position whose file was not found, without [`Lines::opened`].
+    /// Called when a reading ends. Also called without [`Lines::opened`] for a known position whose file was not found.
     fn closed(&mut self, file: FileId, position: &FilePosition, why: Closed);
 }
 
-/// What becomes of the lines that follow.
+/// The receiver's response to a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flow {
-    /// The line was taken.
+    /// The line was accepted.
     Go,
-    /// The line was taken; the file's next one is wanted only after so long.
+    /// The line was accepted; pause the file for this long.
     Pause(Duration),
-    /// The line was not taken. It is handed out again in a later round, and no other before: soon, or at once when woken.
+    /// The line was refused. It is offered again before any other, after a short delay or a wake-up.
     NoRoom,
 }
 
@@ -38,16 +38,16 @@ pub enum Closed {
     Finished,
     /// Its content was replaced; what the path holds now is another reading. Forget the position.
     Truncated,
-    /// Another target reads on where this one was. Forget the position.
+    /// Another target took over at the same offset. Forget the position.
     HandedOver,
-    /// Its target went. The position stays valid: a target of the same key may come again.
+    /// Its target was removed. Keep the position: a target with the same key may come back.
     TargetGone,
     /// It could not be found again. Forget the position.
     Lost,
 }
 
 impl Closed {
-    /// Whether the position is of no more use.
+    /// Whether the position can be discarded.
     pub fn is_final(self) -> bool {
         match self {
             Closed::Finished | Closed::Truncated | Closed::HandedOver | Closed::Lost => true,
@@ -68,42 +68,40 @@ pub enum Next {
 /// A file that is about to be read.
 #[derive(Debug)]
 pub struct OpenedFile<'a> {
-    /// Which reading it is.
     pub id: FileId,
     /// Key of the target that reads it.
     pub target_key: &'a Arc<str>,
-    /// The path as the target's pattern found it; symbolic links are not resolved. Of a rotated file the path that it had before.
+    /// The path that the target's pattern matched, with symbolic links unresolved. For a rotated file, its original path.
     pub path: &'a Path,
     /// Where reading begins; in lines when compressed.
     pub offset: u64,
     /// Bytes of the file.
     pub size: u64,
-    /// Whether it is decompressed by its target's wish.
+    /// Whether the target is configured to decompress it.
     pub compressed: bool,
-    /// Whether a known position is gone on from.
+    /// Whether reading resumes from a known position.
     pub resumed: bool,
-    /// To be kept from now on, so that a restart finds the file again even if it is rotated before anything of it was read.
+    /// Save this now, so that a restart finds the file even if it is rotated before any of it is read.
     pub position: &'a FilePosition,
 }
 
-/// A look at a file that is being read.
+/// A snapshot of a file being read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileStatus {
-    /// Which reading it is.
     pub id: FileId,
     /// Key of the target that reads it.
     pub target_key: Arc<str>,
-    /// Where it is, or was before it went.
+    /// The current or last known path.
     pub path: PathBuf,
-    /// Bytes when last looked at.
+    /// The file size at the last check.
     pub size: u64,
-    /// The next unread byte; lines when compressed.
+    /// The next unread byte or, for a compressed file, the number of lines read.
     pub offset: u64,
-    /// Lines handed out by this process.
+    /// Lines emitted by this process.
     pub lines: u64,
-    /// Whether it is decompressed by its target's wish.
+    /// Whether the target is configured to decompress it.
     pub compressed: bool,
-    /// Whether it is no longer at its path, or its target went, and it is only read to its end.
+    /// Whether the file is only being drained, because it left its path or its target was removed.
     pub gone: bool,
 }
 
@@ -131,32 +129,32 @@ pub struct Stats {
     pub files_gone: usize,
     /// Gauge: files held open.
     pub descriptors: usize,
-    /// Gauge: directories whose changes the system reports.
+    /// Gauge: watched directories.
     pub watches: usize,
     /// Gauge: files that are polled.
     pub polled: usize,
-    /// Lines handed out.
+    /// Lines emitted.
     pub lines: u64,
-    /// Bytes of these, decompressed, with the ends of lines.
+    /// Their decompressed bytes, including line endings.
     pub bytes: u64,
-    /// Lines with bytes that are no characters in their encoding; these were replaced.
+    /// Lines in which invalid bytes were replaced.
     pub lines_replaced: u64,
     /// Pieces of lines longer than allowed.
     pub long_line_pieces: u64,
-    /// NUL bytes before lines, left out.
+    /// Leading NUL bytes skipped.
     pub nul_bytes: u64,
-    /// Files whose path came to hold another one, or none.
+    /// Files that left their path.
     pub rotations: u64,
     /// Files whose content was replaced.
     pub truncations: u64,
     /// Files whose rest was found under another name: after a restart, or in the copy of a truncated one.
     pub found_again: u64,
-    /// Files, or their rests, that could not be found again.
+    /// Files whose unread data could not be found.
     pub lost: u64,
     /// Failures to open or read a file.
     pub failures: u64,
     /// Compressed files that are damaged or incomplete.
     pub unreadable: u64,
-    /// Times that the system lost reports of changes, and everything was looked at.
+    /// Overflows of the inotify queue; each causes a full scan.
     pub overflows: u64,
 }

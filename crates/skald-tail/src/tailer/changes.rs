@@ -1,4 +1,4 @@
-//! What changed: reported by the system, or found by polling.
+//! Detects changes through inotify or polling.
 
 use super::{Lines, SCAN_PAUSE, Tailer};
 use crate::position::FileId;
@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use std::time::Duration;
 
 impl Tailer {
-    /// Takes in what the system reported.
+    /// Handles pending inotify events.
     pub(super) fn take_events(&mut self, lines: &mut dyn Lines) {
         let mut names = FxHashSet::default();
         for event in self.watcher.events() {
@@ -51,12 +51,12 @@ impl Tailer {
         }
     }
 
-    /// All directories are to be looked at, but not at once again and again.
+    /// Schedules a full scan, with rate limiting.
     pub(super) fn scan_soon(&mut self) {
         self.scan_due = self.scan_due.min(self.turns.now.max(self.last_scan + SCAN_PAUSE));
     }
 
-    /// A file may have unread bytes.
+    /// Queues a file that may have unread bytes.
     pub(super) fn enqueue(&mut self, id: FileId) {
         if let Some(reading) = self.readings.get_mut(&id)
             && !reading.queued
@@ -75,7 +75,7 @@ impl Tailer {
         self.ready.extend(ended);
     }
 
-    /// Looks at what is not reported.
+    /// Checks the files that have no change notifications.
     pub(super) fn poll(&mut self, lines: &mut dyn Lines) {
         let mut changed = false;
         let mut polled = std::mem::take(&mut self.polled);

@@ -1,4 +1,4 @@
-//! Which file is at which path.
+//! Tracks which file is at which path.
 
 use super::{Closed, Lines, OpenedFile, THOROUGH_PERIOD, Tailer};
 use crate::coding::Coding;
@@ -17,14 +17,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// A file that was not written for so long gives its descriptor to others when these are short.
+/// Idle time after which a file is closed if descriptors run short.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Paths that could not be opened, remembered at most.
+/// Maximum remembered paths that failed to open.
 const UNOPENED_MAX: usize = 1024;
 
 impl Tailer {
-    /// Looks at all directories.
+    /// Scans all directories.
     pub(super) fn scan(&mut self, lines: &mut dyn Lines) {
         let now = self.turns.now;
         let thorough = now >= self.thorough_due;
@@ -55,12 +55,12 @@ impl Tailer {
         }
     }
 
-    /// What cannot be read now may be so later, and that is not reported.
+    /// Schedules another scan, because no event signals that a file has become readable.
     pub(super) fn look_again(&mut self) {
         self.scan_due = self.scan_due.min(self.turns.now + self.config.sync_period);
     }
 
-    /// A pattern found a file.
+    /// Handles a file that matched a pattern.
     pub(super) fn found(&mut self, found: Found, thorough: bool, lines: &mut dyn Lines) {
         let Some(target) = self.targets.get(found.target as usize).cloned() else { return };
         for id in self.paths.get(&found.path).into_iter().flatten() {
@@ -83,14 +83,14 @@ impl Tailer {
         match self.by_identity.get(&(target.number, meta.dev(), meta.ino())) {
             Some(id) => self.found_known(*id, &found.path, &meta),
             None => {
-                // A file that has the path in this reading's place comes later than this.
+                // Handle the file that had this path before the one that replaced it.
                 self.recheck(&found.path);
                 self.found_new(&target, found.path, &meta, lines);
             }
         }
     }
 
-    /// Looks at a single path for all targets.
+    /// Checks one path against all targets.
     pub(super) fn found_at(&mut self, path: &Arc<Path>, lines: &mut dyn Lines) {
         for index in 0..self.targets.len() {
             if self.targets[index].wants(path) {
@@ -99,7 +99,7 @@ impl Tailer {
         }
     }
 
-    /// A file that is being read was found: where it was, renamed, or under a second name.
+    /// Handles a match for a file that is already being read: at the same path, renamed, or under a second name.
     fn found_known(&mut self, id: FileId, path: &Arc<Path>, meta: &Metadata) {
         let Some(reading) = self.readings.get_mut(&id) else { return };
         reading.seen = self.scans;
@@ -156,7 +156,7 @@ impl Tailer {
         self.enqueue(id);
     }
 
-    /// Whether readings at `path` have changed: those whose file is no longer there leave it, those whose file grew are read.
+    /// Checks the readings at `path`: detaches those whose file has left and queues those whose file grew. Returns whether any changed.
     pub(super) fn recheck(&mut self, path: &Path) -> bool {
         let mut changed = false;
         for id in self.paths.get(path).cloned().unwrap_or_default() {
@@ -245,7 +245,7 @@ impl Tailer {
         reading
     }
 
-    /// Makes a reading known, and tells of it.
+    /// Registers a reading and reports it to `lines`.
     pub(super) fn insert(&mut self, reading: Reading, lines: &mut dyn Lines) -> FileId {
         let id = reading.id;
         lines.opened(&OpenedFile {
@@ -263,7 +263,7 @@ impl Tailer {
         id
     }
 
-    /// An id that none has yet.
+    /// An unused id.
     pub(super) fn new_id(&self) -> FileId {
         loop {
             let id = FileId(self.random.next_u64());
@@ -273,7 +273,7 @@ impl Tailer {
         }
     }
 
-    /// The scan forgot the directories that only symbolic links lead to.
+    /// Restores the watches on directories reached only through symbolic links, which a scan drops.
     fn watch_readings(&mut self) {
         for reading in self.readings.values_mut().filter(|reading| reading.is_at()) {
             let directory = reading.real_path().parent().unwrap_or(Path::new("/"));
@@ -285,7 +285,7 @@ impl Tailer {
         }
     }
 
-    /// Closes what was not written for long, when descriptors are short.
+    /// Closes idle files if descriptors run short.
     fn close_idle(&mut self) {
         if self.turns.descriptors() < self.config.descriptors() {
             return;
@@ -308,13 +308,13 @@ fn is_line_start(file: &File, offset: u64, coding: Coding) -> bool {
 
 /// Where the reading of a file begins.
 pub(super) enum Start {
-    /// Where known positions say.
+    /// At the saved position, if any.
     Known,
     At(u64),
 }
 
 impl Reading {
-    /// As the position of an earlier process says, at no path.
+    /// Restores a reading from a previous run's position, without attaching it to a path.
     pub(super) fn of_position(target: Arc<Target>, position: &FilePosition, now: Duration) -> Self {
         let mut reading = Reading::at_path(target, position.id, position.path.as_path().into());
         (reading.device, reading.inode) = (position.device, position.inode);

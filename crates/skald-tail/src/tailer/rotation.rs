@@ -1,4 +1,4 @@
-//! Files that left their path or lost their content: finding the rest, and what came and went in between.
+//! Rotation and truncation: finds a file's unread data, and files that were rotated away before being seen.
 
 use super::places::Start;
 use super::{Closed, Lines, Tailer};
@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 impl Tailer {
-    /// Looks where the files went that left their paths in this round.
+    /// Locates the files that left their paths in this round.
     pub(super) fn follow_moved(&mut self, lines: &mut dyn Lines) {
         for id in std::mem::take(&mut self.moved) {
             let Some(reading) = self.readings.get(&id) else { continue };
@@ -55,13 +55,13 @@ impl Tailer {
                 lines.closed(position.id, &position, Closed::Lost);
             }
         }
-        // Only now: what came after one of them may be another of them, and is not new.
+        // Do this last: the successor of one of these files may be another of them, and must not be read as new.
         for id in found {
             self.begin_between(id, lines);
         }
     }
 
-    /// The content of a file was replaced. What was not read of it may stand in a copy beside it; what the path holds is new.
+    /// Handles a file whose content was replaced. Its unread data may be in a copy next to it, and the path is read as a new file.
     pub(super) fn replaced(&mut self, id: FileId, lines: &mut dyn Lines) {
         self.turns.stats.truncations += 1;
         let Some(reading) = self.readings.get_mut(&id) else { return };
@@ -81,7 +81,7 @@ impl Tailer {
         }
     }
 
-    /// Finds the file of a reading under another name. False: it is nowhere.
+    /// Looks for a reading's file under another name. Returns whether it was found.
     pub(super) fn find_again(&mut self, id: FileId) -> bool {
         self.relocate(id, Self::locate)
     }
@@ -95,7 +95,7 @@ impl Tailer {
         })
     }
 
-    /// Lets `locate` change where a reading reads.
+    /// Lets `locate` point a reading at another file, and updates the index.
     fn relocate(&mut self, id: FileId, locate: impl FnOnce(&mut Self, &mut Reading) -> bool) -> bool {
         let Some(mut reading) = self.readings.remove(&id) else { return false };
         let before = reading.identity();
@@ -126,7 +126,7 @@ impl Tailer {
         match sibling.format {
             None => self.adopt(reading, &sibling.path).unwrap_or(false),
             Some(format) => {
-                // The inode that it had may be another file's by now.
+                // Its old inode may have been reused.
                 (reading.device, reading.inode) = (sibling.device, sibling.inode);
                 reading.packed_as = Some(Box::new((sibling.path.as_path().into(), format)));
                 true
@@ -134,7 +134,7 @@ impl Tailer {
         }
     }
 
-    /// Reads on at another path, if that has the content of the reading's file.
+    /// Continues a reading at another path, if the content matches.
     fn adopt(&self, reading: &mut Reading, path: &Path) -> io::Result<bool> {
         let (file, meta) = siblings::open(path)?;
         let head = Head::of(&file)?;
@@ -159,7 +159,7 @@ impl Tailer {
         target.wants(&sibling.path) || self.by_identity.contains_key(&(target.number, sibling.device, sibling.inode))
     }
 
-    /// Begins to read the files that had the path of a reading after its own, and were rotated away before anyone looked.
+    /// Starts reading files that followed this reading's file at its path, but were rotated away before being seen.
     fn begin_between(&mut self, id: FileId, lines: &mut dyn Lines) {
         let Some(reading) = self.readings.get(&id) else { return };
         let Some(own) = content_meta(reading) else { return };
@@ -176,7 +176,7 @@ impl Tailer {
             return;
         }
         for sibling in between {
-            // The newest comes first, and each goes before those already in the queue.
+            // Siblings come newest first and each goes to the front of the queue, so the oldest is read first.
             if let Some(reading) = self.rotated_reading(&target, &path, &sibling) {
                 let id = self.insert(reading, lines);
                 self.read_first(id);
@@ -213,7 +213,7 @@ impl Tailer {
         Some(reading)
     }
 
-    /// A rotated file is read before what is newer.
+    /// Queues a rotated file ahead of newer ones.
     fn read_first(&mut self, id: FileId) {
         self.polled.push(id);
         if let Some(reading) = self.readings.get_mut(&id)
@@ -225,8 +225,8 @@ impl Tailer {
     }
 }
 
-/// Whether the whole directory is a copy of the one that the position is from: then the times of its files are those of the copy, and do not tell which of them is new.
-/// (The file may also have been copied alone, to be truncated; but then it is still at its path.)
+/// Whether the whole directory was restored from a copy. If so, file timestamps date from the copy and cannot show which files are new.
+/// (Copytruncate also copies the file, but leaves the original at its path.)
 fn is_restored(reading: &Reading, position: &FilePosition) -> bool {
     let is_copy = reading.packed_as.is_none() && reading.inode != position.inode;
     is_copy && !fs::metadata(&position.path).is_ok_and(|meta| meta.ino() == position.inode)
@@ -240,14 +240,15 @@ fn content_meta(reading: &Reading) -> Option<Metadata> {
     }
 }
 
-/// Whether a rotated file was written after the one of `own`, and did not exist before it. (A compressed one came to be only when it was compressed, which says nothing.)
+/// Whether a rotated file was modified after `own` and not created before it. A compressed file's creation time is ignored, because it is
+/// the time of compression.
 fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
     let (born, own_born) = (sibling.created, own.created().ok());
     let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
     own.modified().is_ok_and(|own| sibling.modified >= own) && !born_before
 }
 
-/// Whether a rotated file is a copy of the one with `fingerprint`, as far as that can be told.
+/// Whether a rotated file appears to be a copy of the one with `fingerprint`.
 fn is_copy(sibling: &Sibling, fingerprint: Fingerprint) -> bool {
     let telling = if sibling.format.is_some() { 1 } else { STRONG_BYTES };
     fingerprint.len >= telling && siblings::begins_with(sibling, fingerprint)

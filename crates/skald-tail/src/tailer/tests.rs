@@ -24,16 +24,16 @@ struct Bench {
     restarts: u64,
 }
 
-/// What an agent would make of it.
+/// Records the tailer's output as an agent would.
 #[derive(Default)]
 struct Sink {
     lines: Vec<(FileId, u64, String)>,
     opened: Vec<(FileId, PathBuf, u64)>,
     closed: Vec<(PathBuf, Closed)>,
     positions: BTreeMap<FileId, FilePosition>,
-    /// Where the files began that are being read.
+    /// The start positions of the files being read.
     starts: BTreeMap<FileId, FilePosition>,
-    /// Lines that are still taken; none: all.
+    /// How many more lines are accepted; `None` means no limit.
     room: Option<usize>,
     pause: Option<Duration>,
 }
@@ -74,7 +74,7 @@ impl Bench {
     /// One target for `pattern`, below the directory.
     fn new(pattern: &str, inotify: bool) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        // Where changes are reported nothing else may be needed to learn of them; else the scan has to do.
+        // With inotify, changes must be found without a scan. Without it, the scan must find them.
         let sync_period = if inotify { Duration::from_secs(3600) } else { Duration::from_secs(1) };
         let config = TailConfig { inotify, sync_period, ..TailConfig::default() };
         let targets = vec![target(&dir, "one", pattern)];
@@ -84,7 +84,7 @@ impl Bench {
         bench
     }
 
-    /// Both ways to learn of changes.
+    /// Runs `test` with inotify and with polling.
     fn both(pattern: &str, test: impl Fn(Bench)) {
         test(Bench::new(pattern, true));
         test(Bench::new(pattern, false));
@@ -120,7 +120,7 @@ impl Bench {
         self.remove(name);
     }
 
-    /// Rounds until nothing is left to do, after `wait`.
+    /// Advances the clock by `wait` and runs rounds until idle.
     fn after(&mut self, wait: Duration) -> &mut Self {
         self.now += wait;
         for _ in 0..10_000 {
@@ -137,7 +137,7 @@ impl Bench {
         self.after(Duration::from_millis(1100))
     }
 
-    /// Past the time that a file without a path is held.
+    /// Advances past the drain timeout.
     fn drain(&mut self) -> &mut Self {
         self.after(self.config.drain_idle + Duration::from_secs(1));
         self.go()
@@ -161,7 +161,7 @@ impl Bench {
         std::mem::take(&mut self.sink.lines).into_iter().map(|(_, _, line)| line).collect()
     }
 
-    /// The same where the order of files does not matter.
+    /// The lines since the last call, sorted, for when file order does not matter.
     fn taken_sorted(&mut self) -> Vec<String> {
         let mut lines = self.taken();
         lines.sort();
@@ -191,7 +191,7 @@ fn pack(format: crate::Format, bytes: &[u8]) -> Vec<u8> {
     crate::unpack::tests::pack(format, bytes)
 }
 
-/// Lines long enough that a file of some has a telling fingerprint.
+/// Lines long enough to give a file a strong fingerprint.
 fn text(first: usize, count: usize) -> String {
     (first..first + count)
         .map(|number| format!("2026-01-01T00:00:00Z line number {number:06} of a program that has a lot to say\n"))

@@ -1,4 +1,4 @@
-//! Reading: a bounded piece of each file, in turn.
+//! Reads a bounded piece of each file, round-robin.
 
 use super::{Closed, Lines, Tailer};
 use crate::position::FileId;
@@ -6,10 +6,10 @@ use crate::reading::{Content, Place, Turn};
 use std::time::Duration;
 use tracing::warn;
 
-/// Bytes after which a round ends though more could be read, so that changes of files are not left waiting.
+/// Maximum bytes per round, so that changes are handled promptly.
 const ROUND_BYTES: u64 = 8 << 20;
 
-/// How long a file is left alone that could not be read.
+/// Backoff after a read error.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 
 impl Tailer {
@@ -29,7 +29,7 @@ impl Tailer {
         }
     }
 
-    /// Files that have to wait are known by their first bytes all the same, so that a truncation is seen and a copy is found.
+    /// Fingerprints the queued files too, so that a truncation is detected and the copy can be found.
     fn note_heads(&mut self) {
         for id in &self.ready {
             if let Some(reading) = self.readings.get_mut(id) {
@@ -38,7 +38,7 @@ impl Tailer {
         }
     }
 
-    /// False: there is no room for lines.
+    /// Returns false if the receiver has no room.
     fn turn(&mut self, id: FileId, lines: &mut dyn Lines) -> bool {
         let Some(turn) = self.hand_out(id, false, lines) else { return true };
         match turn {
@@ -85,7 +85,8 @@ impl Tailer {
         }
     }
 
-    /// Lets go of a file that is at its end and has no path, when nothing was added for long enough. False: there is no room for its last line.
+    /// Closes a fully read file that has left its path, once it has been idle long enough. Returns false if there is no room for its last
+    /// line.
     fn at_end(&mut self, id: FileId, lines: &mut dyn Lines) -> bool {
         let open = self.turns.descriptors();
         let Some(reading) = self.readings.get_mut(&id) else { return true };
@@ -104,14 +105,14 @@ impl Tailer {
         }
         match self.hand_out(id, true, lines) {
             Some(Turn::NoRoom) => return self.no_room(id),
-            // More may have come in this moment.
+            // More data may just have arrived.
             Some(Turn::More) => self.enqueue(id),
             _ => self.close(id, why, lines),
         }
         true
     }
 
-    /// A file was not where it was when it was to be opened.
+    /// Handles a file that was not found when it was reopened.
     fn missing(&mut self, id: FileId, lines: &mut dyn Lines) {
         let Some(reading) = self.readings.get(&id) else { return };
         if reading.is_at() {

@@ -123,7 +123,7 @@ fn an_idle_tailer_sleeps_until_the_next_scan_and_is_woken_by_changes() {
     assert_eq!(next, Next::At(bench.tailer.last_scan + bench.config.sync_period));
     assert_eq!(bench.tailer.stats().polled, 0);
     bench.append("a.log", "two\n");
-    // Returns because of the change; the test would hang for an hour else.
+    // Returns because of the change; otherwise the test would hang for an hour.
     bench.tailer.wait(Duration::from_secs(3600));
     bench.go().expect(["one", "two"]);
     bench.tailer.waker().wake();

@@ -65,7 +65,7 @@ impl World {
         just_started || self.bench.tailer.files().iter().any(|file| file.path == path && !file.gone)
     }
 
-    /// Writes lines that nobody has seen, perhaps without the end of the last one.
+    /// Writes new unique lines. With `cut`, the last is left unfinished.
     fn write(&mut self, file: usize, lines: usize, cut: bool) {
         let text = std::mem::take(&mut self.open[file]) + &text(self.written, lines);
         self.written += lines;
@@ -88,7 +88,7 @@ impl World {
             return None;
         }
         if !self.is_known(file) {
-            // What nobody saw at its path is no file of ours.
+            // A file that was never seen at its path is not tracked.
             self.bench.go();
         }
         self.rotations += 1;
@@ -115,7 +115,7 @@ impl World {
             }
             Step::Truncate { file } => {
                 self.end_line(file);
-                // Bytes that nobody read and nobody copied are lost for good.
+                // Bytes that are neither read nor copied are lost.
                 self.read_all();
                 if self.exists(file) {
                     self.saved = self.positions();
@@ -163,7 +163,7 @@ impl World {
         }
     }
 
-    /// With positions that may be old, and the beginnings of files that were found since then.
+    /// Restarts with possibly stale positions, plus the start positions of files found since.
     fn restart(&mut self) {
         if (0..3).any(|file| self.exists(file) && !self.is_known(file)) {
             self.bench.go();
@@ -202,7 +202,7 @@ fn run(steps: &[Step], inotify: bool) -> (Vec<String>, Vec<String>) {
     (lines, texts(0, world.written))
 }
 
-/// What was lost, and what came more often than once.
+/// Returns the lost lines and the duplicates.
 fn faults(steps: &[Step], inotify: bool) -> (Vec<String>, Vec<String>) {
     let (lines, written) = run(steps, inotify);
     let mut counts: BTreeMap<String, i32> = written.into_iter().map(|line| (line, 0)).collect();

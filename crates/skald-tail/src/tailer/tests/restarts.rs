@@ -34,7 +34,7 @@ fn the_rest_of_a_file_is_found_wherever_it_was_rotated_to() {
         rotate(&bench);
         bench.restart().go();
         assert_eq!(bench.taken_sorted(), texts(30, 5), "{name}");
-        // And where it was read to there is known again.
+        // The position in that file also survives a restart.
         bench.restart().go().expect([]);
         bench.drain();
         assert_eq!((bench.taken().len(), bench.sink.positions.len()), (0, 1), "{name}");
@@ -81,7 +81,7 @@ fn a_file_that_is_nowhere_is_reported_once() {
     bench.remove("a.log");
     bench.write("a.log", "two\n");
     bench.restart().go();
-    // The inode may be the same: then it is by content that the file is another one.
+    // The inode may be reused, and then only the content shows that the file is new.
     bench.expect(["two"]);
     assert_eq!(bench.sink.closed.iter().filter(|(_, why)| *why == Closed::Lost).count(), 1);
     bench.go().restart().go().expect([]);
@@ -128,13 +128,13 @@ fn a_device_number_may_change_and_a_reused_inode_is_no_proof() {
     assert_eq!(bench.taken(), texts(5, 3));
 }
 
-/// Every file anew, with another inode, as after a restore or a move to another disk.
+/// Gives every file a new inode, as a restore or a move to another disk does.
 fn restore(bench: &Bench) {
     let names: Vec<_> = fs::read_dir(bench.dir.path()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     let kept = bench.path("kept");
     fs::create_dir(&kept).unwrap();
     names.iter().for_each(|name| fs::rename(bench.path(name), kept.join(name)).unwrap());
-    // The oldest come last, so that their times say nothing.
+    // Copy the oldest last, so that timestamps do not show the order.
     let mut sorted = names;
     sorted.sort();
     for name in sorted {
@@ -163,7 +163,7 @@ fn a_restored_volume_is_read_on_where_it_was() {
             }
         }
         assert_eq!(bench.taken_sorted(), texts(0, 12), "{pattern}");
-        // Once with the last rotation just behind, and once long after it.
+        // Once right after the last rotation, and once long after it.
         for _ in 0..2 {
             restore(&bench);
             bench.restart().go();
@@ -186,7 +186,7 @@ fn a_new_file_that_begins_as_the_old_one_is_new() {
     bench.write("a.log", "all lines of this file are the same\n".repeat(60));
     bench.restart().go();
     assert_eq!(bench.taken().len(), 60);
-    // Gone altogether, the old one is told by where its lines end.
+    // With the old file deleted, only the line boundaries show that this is a different one.
     bench.remove("a.log.1");
     bench.remove("a.log");
     let head = "all lines of this file are the same\n".repeat(40);
@@ -241,7 +241,7 @@ fn of_several_files_that_left_one_path_none_is_taken_for_a_new_one() {
     bench.go();
     assert_eq!(bench.taken_sorted(), texts(0, 10));
     assert_eq!(bench.sink.positions.len(), 5, "all of them are read still");
-    // Their order in the file is any.
+    // Positions may be stored in any order.
     let mut known: Vec<FilePosition> = bench.sink.positions.values().cloned().collect();
     for _ in 0..known.len() {
         known.rotate_left(1);

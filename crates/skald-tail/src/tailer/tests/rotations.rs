@@ -214,7 +214,7 @@ fn a_file_that_was_done_goes_on_when_it_is_found_between_others() {
         bench.write("a.log", text(10, 1));
         bench.drain().drain();
         bench.taken();
-        // The writer still has the first file, which nobody reads any more.
+        // The writer still has the first file open, but the tailer has closed it.
         bench.append("a.log.1", text(2, 1));
         bench.rename("a.log.1", "a.log.2");
         bench.rename("a.log", "a.log.1");
