@@ -1,17 +1,17 @@
-//! Stages one after the other.
+//! Runs stages in sequence.
 
 use crate::stage::{Holding, Run, Step, Work};
 use crate::{Inspected, Inspector, Mark, Text};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The stages of one instance, or those inside one stage of it.
+/// The stages of an instance, or the nested stages of one stage.
 pub(crate) struct Chain {
     steps: Vec<(&'static str, Step)>,
     inspector: Option<(Text, Arc<dyn Inspector>)>,
 }
 
-/// How a holding stage is asked to let go.
+/// The method that makes a holding stage release entries.
 type LetGo = fn(&mut dyn Holding, &mut Run, &mut Vec<Work>);
 
 impl Chain {

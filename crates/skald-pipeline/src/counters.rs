@@ -12,27 +12,25 @@ pub struct Counters {
     by_label: Mutex<BTreeMap<(Text, Text), u64>>,
 }
 
-/// One count, which is cheap to raise.
+/// A shared atomic counter.
 #[derive(Debug, Clone, Default)]
 pub struct Counter(Arc<AtomicU64>);
 
 impl Counter {
-    /// Raises the count.
     pub fn add(&self, lines: u64) {
         self.0.fetch_add(lines, Ordering::Relaxed);
     }
 
-    /// The count.
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 }
 
 impl Counters {
-    /// Values of one label that are counted; lines of further ones are counted by reason alone.
+    /// Maximum label values counted. Lines with further values are counted by reason only.
     pub const LABEL_VALUES_MAX: usize = 100_000;
 
-    /// The count of one reason, which is then shown even while it is zero.
+    /// The counter for `reason`. Once created, it is exported even while zero.
     pub fn reason(&self, reason: &str) -> Counter {
         let mut all = self.by_reason.lock().unwrap_or_else(PoisonError::into_inner);
         match all.get(reason) {
@@ -46,7 +44,7 @@ impl Counters {
         self.reason(reason).add(lines);
     }
 
-    /// Counts lines that a limit per label dropped. The reason is counted apart from it.
+    /// Counts lines dropped by a per-label limit. The reason is counted separately.
     pub fn dropped_by_label(&self, name: &Text, value: &Text, lines: u64) {
         let mut all = self.by_label.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (Text::clone(name), Text::clone(value));

@@ -7,15 +7,15 @@ use std::time::Duration;
 pub struct Entry {
     /// Labels of the stream, with those that begin with `__` while they are still needed.
     pub labels: LabelSet,
-    /// When the line was read, until a stage knows better.
+    /// When the line was read, unless a stage sets it.
     pub timestamp: Timestamp,
-    /// The line, without its end.
+    /// Without the line ending.
     pub line: String,
     /// Structured metadata, in order of addition, each name once.
     pub metadata: Vec<(Text, Text)>,
 }
 
-/// Where in its source a line begins. Ascends within one source; what it counts (bytes, lines, entries) is the source's own.
+/// A line's start position in its source. Marks ascend within a source, which chooses the unit (bytes, lines or entries).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Mark(pub u64);
 

@@ -1,7 +1,7 @@
 use skald_logql::regex::RegexError;
 use skald_model::ErrorKind;
 
-/// Why a pipeline could not be made of its stages.
+/// Why a pipeline failed to compile.
 #[derive(Debug, thiserror::Error)]
 #[error("stage {number} ({name})")]
 pub struct PipelineError {
@@ -9,7 +9,6 @@ pub struct PipelineError {
     pub number: usize,
     /// The stage's name in the configuration.
     pub name: &'static str,
-    /// What is wrong with it.
     #[source]
     pub source: StageError,
 }
@@ -17,39 +16,37 @@ pub struct PipelineError {
 /// Why a stage's options were refused.
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
-    /// An option without which the stage does nothing.
+    /// A required option is missing.
     #[error("option {option} is required")]
     Missing {
-        /// Its name.
+        /// The option's key in the configuration.
         option: &'static str,
     },
-    /// An option with a value that cannot be.
+    /// An option has an invalid value.
     #[error("option {option}: {reason}")]
     Invalid {
-        /// Its name.
+        /// The option's key in the configuration.
         option: &'static str,
-        /// What is wrong.
         reason: String,
     },
-    /// A list or map without which the stage does nothing.
+    /// A required list or map is empty.
     #[error("at least one of {0} is required")]
     Empty(&'static str),
-    /// Options of which some exclude or need others.
+    /// An invalid combination of options.
     #[error("{0}")]
     Choice(&'static str),
-    /// A text that cannot name a label.
+    /// An invalid label name.
     #[error("{0:?} cannot be the name of a label")]
     Name(String),
-    /// An option that is no regular expression.
+    /// An invalid regular expression.
     #[error("option {option} is no regular expression")]
     Regex {
-        /// Its name.
         option: &'static str,
-        /// In Go's words.
+        /// Worded like Go's error.
         #[source]
         source: RegexError,
     },
-    /// A stage inside this one.
+    /// An error in a nested stage.
     #[error("option stages")]
     Nested(#[source] Box<PipelineError>),
     /// A stage that is known but not built in.
@@ -58,19 +55,16 @@ pub enum StageError {
 }
 
 impl PipelineError {
-    /// Who has to do something about it.
     pub fn kind(&self) -> ErrorKind {
         self.source.kind()
     }
 }
 
 impl StageError {
-    /// Says what is wrong with an option.
     pub(crate) fn invalid(option: &'static str, reason: impl Into<String>) -> Self {
         StageError::Invalid { option, reason: reason.into() }
     }
 
-    /// Who has to do something about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Missing { .. }

@@ -1,9 +1,9 @@
 use crate::{LabelSet, Text};
 use std::borrow::Cow;
 
-/// What stages have learned about an entry: a map from names to values that begins as a copy of the entry's labels.
+/// The values that stages have extracted from an entry, initially its labels.
 ///
-/// The copy is not made: names that no stage has set are looked up in the labels that the entry came with.
+/// The labels are not copied: names that no stage has set are looked up in the entry's original labels.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Extracted {
     base: LabelSet,
@@ -15,11 +15,9 @@ pub(crate) struct Extracted {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {
     Text(String),
-    /// Any number.
     Number(f64),
-    /// `true` or `false`.
     Bool(bool),
-    /// Looked for and not there, or something that has no text.
+    /// The value was not found or has no text form.
     Null,
 }
 
@@ -29,7 +27,7 @@ impl Extracted {
         Extracted { base: labels.clone(), set: Vec::new() }
     }
 
-    /// Sets a value that the entry has just got as a label too. `before` and `after` are its labels without and with it.
+    /// Sets a value that was just added as a label. `before` and `after` are the entry's labels without and with it.
     pub(crate) fn set_label(&mut self, name: &Text, before: &LabelSet, after: &LabelSet) {
         if self.set.is_empty() && self.base.is_same(before) {
             self.base = after.clone();

@@ -4,12 +4,11 @@ use std::sync::Arc;
 /// A shared piece of text: a label's name or value.
 pub type Text = Arc<str>;
 
-/// Names and values, sorted by name, each name once; values may be empty. Cloning is cheap, and a change copies only where the set is shared.
+/// Labels with unique names, sorted by name. Values may be empty. Copy-on-write, so cloning is cheap.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct LabelSet(Arc<Vec<(Text, Text)>>);
 
 impl LabelSet {
-    /// The set without labels.
     pub fn new() -> Self {
         Self::default()
     }
@@ -24,7 +23,7 @@ impl LabelSet {
         self.place(name).ok().map(|at| &self.0[at].1)
     }
 
-    /// Sets or replaces one label. An empty value stays, as an empty value.
+    /// Sets or replaces a label. An empty value is kept.
     pub fn set(&mut self, name: impl Into<Text> + AsRef<str>, value: impl Into<Text>) {
         match self.place(name.as_ref()) {
             Ok(at) => Arc::make_mut(&mut self.0)[at].1 = value.into(),
@@ -32,15 +31,15 @@ impl LabelSet {
         }
     }
 
-    /// Removes one label and gives its value.
+    /// Removes a label and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<Text> {
         let at = self.place(name).ok()?;
         Some(Arc::make_mut(&mut self.0).remove(at).1)
     }
 
-    /// Keeps the labels that `keep` says.
+    /// Keeps the labels for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&str, &str) -> bool) {
-        // Most sets lose nothing, and then nothing is to be copied.
+        // Avoid the copy in the common case that nothing is removed.
         if self.0.iter().any(|(name, value)| !keep(name, value)) {
             Arc::make_mut(&mut self.0).retain(|(name, value)| keep(name, value));
         }
@@ -56,22 +55,20 @@ impl LabelSet {
         &self.0
     }
 
-    /// Number of labels.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is no label.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether both are one set in memory: a cheap test that says no where it does not know.
+    /// Pointer equality: cheap, but may be false for equal sets.
     pub fn is_same(&self, other: &LabelSet) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Tells sets that are not one set in memory apart while both are there.
+    /// Identifies the allocation for as long as it lives.
     pub(crate) fn address(&self) -> usize {
         Arc::as_ptr(&self.0) as usize
     }
@@ -82,7 +79,7 @@ impl LabelSet {
 }
 
 impl<N: Into<Text> + AsRef<str>, V: Into<Text>> FromIterator<(N, V)> for LabelSet {
-    /// Of a name that comes twice the last value stays.
+    /// For a repeated name, the last value wins.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         let mut set = LabelSet::new();
         for (name, value) in pairs {

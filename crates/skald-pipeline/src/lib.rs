@@ -1,9 +1,9 @@
-//! What an agent does to a line between reading and sending: relabeling of targets and entries, and the stages of `pipeline_stages`.
+//! The agent's processing between reading and sending: relabeling of targets and entries, and `pipeline_stages`.
 //!
-//! The crate is pure: time, randomness and bytes are arguments. A [`Pipeline`] is compiled once from its stages and shared; each source of lines (a file,
-//! a connection) runs its own [`Instance`], which holds what stages keep between lines: fragments of a long line, an unfinished multi-line entry, the last
-//! good timestamp. An instance says how far back the oldest line reaches that it still holds ([`Instance::oldest_held`]), so that a position never moves
-//! past a line that has not come out yet.
+//! The crate is pure: time, randomness and bytes are arguments. A [`Pipeline`] is compiled once and shared. Each source of lines (a file, a
+//! connection) runs its own [`Instance`], which holds the stages' state between lines: fragments of a long line, an unfinished multi-line
+//! entry, the last good timestamp. An instance reports the oldest line that it still holds ([`Instance::oldest_held`]), so that a position
+//! never moves past a line that has not been emitted.
 
 mod chain;
 mod counters;

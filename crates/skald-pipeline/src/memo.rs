@@ -1,21 +1,21 @@
-//! Label sets made before.
+//! A cache of the label sets that a stage produces.
 
 use crate::{LabelSet, Text};
 use rustc_hash::FxHasher;
 use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 
-/// Results that are kept.
+/// Cache capacity.
 const SLOTS: usize = 16;
 
-/// Remembers what one stage of one instance made of which label set with which values.
+/// Memoizes the output labels of one stage of one instance, by input labels and values.
 ///
-/// Most lines of a source end in one of a few label sets. Finding it again saves the copy, and gives the same set in memory, which those who come
-/// after recognize without comparing texts.
+/// Most lines of a source end up with one of a few label sets. A hit avoids a copy and returns the same allocation, so later code can
+/// compare by pointer.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LabelMemo {
     slots: Vec<Slot>,
-    /// The one that goes next when there are enough.
+    /// The next slot to evict.
     next: usize,
 }
 
@@ -38,7 +38,7 @@ impl LabelMemo {
         });
     }
 
-    /// Changes `labels` in a way that follows from them and from `values` alone.
+    /// Applies `change` to `labels`. Its result must depend only on `labels` and `values`.
     pub(crate) fn change<'a>(
         &mut self,
         labels: &mut LabelSet,

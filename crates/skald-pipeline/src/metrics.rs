@@ -8,19 +8,18 @@ use std::time::Duration;
 
 /// Metrics that the `metrics` stages of a process fill.
 ///
-/// A metric is there as long as a pipeline that defines it. Pipelines may share one, if they agree on its kind.
+/// A metric lives as long as a pipeline defines it. Pipelines can share one if they agree on its kind.
 #[derive(Debug, Default)]
 pub struct CustomMetrics {
     metrics: Mutex<BTreeMap<String, Weak<Metric>>>,
     refused: Arc<AtomicU64>,
 }
 
-/// One metric with all its series, to be shown.
+/// A snapshot of one metric and its series.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Family {
-    /// Whole name, as shown.
+    /// The full exported name.
     pub name: String,
-    /// Description.
     pub help: String,
     /// `counter`, `gauge` or `histogram`.
     pub kind: &'static str,
@@ -31,7 +30,7 @@ pub struct Family {
 /// Value of one series.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Sample {
-    /// Of a counter or gauge.
+    /// A counter or gauge value.
     Value(f64),
     Histogram {
         /// Upper bounds, ascending, and how many observations were at or below each; the last bound is infinite.
@@ -41,17 +40,16 @@ pub enum Sample {
     },
 }
 
-/// How often idle series are looked for where there is no room for another.
+/// Minimum interval between sweeps for idle series while a metric is full.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What a metric is.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Definition {
-    /// Whole name, as shown.
+    /// The full exported name.
     pub(crate) name: String,
     pub(crate) help: String,
     pub(crate) kind: MetricKind,
-    /// A series that was not updated for longer is gone.
+    /// A series is removed after this long without an update.
     pub(crate) max_idle: Duration,
 }
 
@@ -76,44 +74,44 @@ pub(crate) enum Change {
 pub(crate) struct Metric {
     definition: Definition,
     series: Mutex<AllSeries>,
-    /// Changes that found no room, of all metrics.
+    /// Updates rejected at the series limit, across all metrics.
     refused: Arc<AtomicU64>,
 }
 
 #[derive(Debug, Default)]
 struct AllSeries {
     by_labels: HashMap<LabelSet, Series>,
-    /// When idle ones were looked for to make room, monotonic.
+    /// The monotonic time of the last sweep for idle series.
     swept: Duration,
 }
 
 #[derive(Debug)]
 struct Series {
-    /// Of a counter or gauge the value, of a histogram the sum.
+    /// The value of a counter or gauge, or the sum of a histogram.
     value: f64,
-    /// Of a histogram, how many observations fell between the bound before and each, the infinite one last.
+    /// A histogram's non-cumulative bucket counts, with the infinite bucket last.
     counts: Vec<u64>,
     /// Monotonic.
     updated: Duration,
 }
 
 impl CustomMetrics {
-    /// Series that one metric has at a time; changes of further ones are refused.
+    /// Maximum series per metric. Updates to further series are rejected.
     pub const SERIES_MAX: usize = 10_000;
 
-    /// All metrics in name order. Series that were idle too long are gone, and metrics that no pipeline defines any more.
+    /// All metrics in name order. Removes idle series, and metrics that no pipeline defines any more.
     pub fn snapshot(&self, now: Now) -> Vec<Family> {
         let mut metrics = lock(&self.metrics);
         metrics.retain(|_, metric| metric.strong_count() > 0);
         metrics.values().filter_map(Weak::upgrade).map(|metric| metric.family(now)).collect()
     }
 
-    /// How many changes were refused since their metric had [`CustomMetrics::SERIES_MAX`] series.
+    /// The number of updates rejected because their metric had [`CustomMetrics::SERIES_MAX`] series.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// The metric of this definition, made if it is not there. The error is the kind that another pipeline gave it.
+    /// Gets or creates the metric. Fails with the existing kind if another pipeline defined it differently.
     pub(crate) fn define(&self, definition: Definition) -> Result<Arc<Metric>, &'static str> {
         let mut metrics = lock(&self.metrics);
         if let Some(known) = metrics.get(&definition.name).and_then(Weak::upgrade) {
@@ -179,7 +177,7 @@ impl Metric {
         now.monotonic.saturating_sub(series.updated) > self.definition.max_idle
     }
 
-    /// The metric as it is shown; forgets idle series.
+    /// Takes a snapshot, after removing idle series.
     fn family(&self, now: Now) -> Family {
         let Definition { name, help, kind, .. } = &self.definition;
         let mut all = lock(&self.series);
@@ -215,7 +213,7 @@ impl Series {
     }
 }
 
-/// What is behind a lock stays in order even where its holder panicked: each change is one step.
+/// Ignores poisoning: each update is a single step, so a panic leaves the data consistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

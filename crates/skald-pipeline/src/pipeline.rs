@@ -1,4 +1,4 @@
-//! A pipeline and what it does for one source.
+//! Compiled pipelines and their per-source instances.
 
 use crate::chain::Chain;
 use crate::stage::{Build, Compiled, Holding, Run, Work};
@@ -24,7 +24,8 @@ pub struct PipelineContext {
 
 /// Looks at entries between stages.
 pub trait Inspector: Send + Sync + 'static {
-    /// The stage `name` of `job` took `before`; `after` is what left it: nothing when it dropped or holds the entry, several when it let go what it held.
+    /// Called after stage `name` of `job` has processed `before`. `after` is its output: empty if it dropped or holds the entry, several
+    /// entries if it released held ones.
     fn inspect(&self, job: &str, name: &str, before: &Inspected, after: &[Inspected]);
 }
 
@@ -56,7 +57,7 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    /// Compiles `stages`; `text` is the whole pipeline of which they are a part.
+    /// Compiles `stages`, which may be nested in the pipeline that `build` describes.
     pub(crate) fn compile(stages: &[StageConfig], build: &Build<'_>) -> Result<Parts, PipelineError> {
         let compile = |(at, stage): (usize, &StageConfig)| {
             let compiled = stage.compile(build).map_err(|source| PipelineError { number: at + 1, name: stage.name(), source })?;
@@ -82,13 +83,13 @@ impl Pipeline {
         Ok(Pipeline(Arc::new(Parts::compile(stages, &build)?)))
     }
 
-    /// The pipeline for one more source: a file, a connection, a container.
+    /// Creates an instance for one source: a file, a connection or a container.
     pub fn instance(&self) -> Instance {
         Instance { chain: self.0.chain(), released: Vec::new() }
     }
 }
 
-/// What in `stages` can be done and is hardly meant so, each with the number and name of its stage.
+/// Warnings about valid but probably unintended settings, each with its stage's number and name.
 pub fn oddities(stages: &[StageConfig]) -> Vec<String> {
     let of_stage = |(at, stage): (usize, &StageConfig)| {
         let name = stage.name();
@@ -97,7 +98,7 @@ pub fn oddities(stages: &[StageConfig]) -> Vec<String> {
     stages.iter().enumerate().flat_map(of_stage).collect()
 }
 
-/// A pipeline at work on the lines of one source.
+/// A pipeline's state for one source.
 pub struct Instance {
     chain: Chain,
     /// Scratch space, empty between calls.
@@ -105,9 +106,9 @@ pub struct Instance {
 }
 
 impl Instance {
-    /// Runs one entry; what comes out is appended to `out`.
+    /// Processes one entry and appends the output to `out`.
     ///
-    /// The answer is how long the source shall wait before its next line; usually zero.
+    /// Returns how long the source must wait before its next line; usually zero.
     pub fn process(&mut self, entry: Entry, mark: Mark, now: Now, out: &mut Vec<Entry>) -> Duration {
         let mut run = Run::at(now);
         let last = self.chain.process(Work::new(entry, mark), &mut run, &mut self.released);
@@ -116,7 +117,7 @@ impl Instance {
         run.pause
     }
 
-    /// Lets go of what has waited too long; to be called at [`Instance::next_deadline`].
+    /// Releases held entries whose deadline has passed. Call it at [`Instance::next_deadline`].
     pub fn tick(&mut self, now: Now, out: &mut Vec<Entry>) {
         self.chain.tick(&mut Run::at(now), &mut self.released);
         self.release(out);
@@ -127,13 +128,13 @@ impl Instance {
         self.chain.next_deadline()
     }
 
-    /// Lets go of everything: the source has ended, or its reader stops.
+    /// Releases all held entries. Call it when the source ends or its reader stops.
     pub fn flush(&mut self, now: Now, out: &mut Vec<Entry>) {
         self.chain.flush(&mut Run::at(now), &mut self.released);
         self.release(out);
     }
 
-    /// Where the oldest line begins that a stage still holds: no position may move past it.
+    /// The start of the oldest line that a stage still holds. Positions must not move past it.
     pub fn oldest_held(&self) -> Option<Mark> {
         self.chain.oldest_held()
     }

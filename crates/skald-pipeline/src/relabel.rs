@@ -1,4 +1,4 @@
-//! Relabeling: rules that rewrite a set of labels or drop what has it.
+//! Relabeling: rules that rewrite the labels of a target or entry, or drop it.
 
 mod replacement;
 mod rule;
@@ -9,29 +9,29 @@ use serde::{Deserialize, Serialize};
 use skald_logql::regex::RegexError;
 use skald_model::ErrorKind;
 
-/// One item of `relabel_configs`, as written. What is absent or null has its default.
+/// One item of `relabel_configs`. Missing or null fields get their defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RelabelConfig {
-    /// Labels whose values are joined; none give the empty text.
+    /// Labels whose values are joined. Without any, the result is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_labels: Option<Vec<String>>,
-    /// Between them: `;`.
+    /// Joins the values. Default: `;`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub separator: Option<String>,
     /// Label that is set or compared with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_label: Option<String>,
-    /// What the whole joined text has to match: `(.*)`.
+    /// Must match the whole joined text. Default: `(.*)`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub regex: Option<String>,
     /// Number of buckets of `hashmod`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub modulus: Option<u64>,
-    /// New value or name, with `$1` or `${name}` for what groups matched: `$1`.
+    /// The new value or name, with `$1` or `${name}` for capture groups. Default: `$1`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replacement: Option<String>,
-    /// What the rule does, in any case: `replace`.
+    /// Case-insensitive. Default: `replace`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action: Option<String>,
 }
@@ -48,7 +48,6 @@ pub struct Relabel {
 pub struct RelabelError {
     /// Counted from 1.
     pub number: usize,
-    /// What is wrong with it.
     #[source]
     pub source: RuleError,
 }
@@ -59,43 +58,41 @@ pub enum RuleError {
     /// No such action.
     #[error("unknown action {0:?}")]
     UnknownAction(String),
-    /// The action sets a label or compares with one.
+    /// The action requires `target_label`.
     #[error("action {action} needs a target_label")]
     MissingTarget { action: &'static str },
-    /// No label can have that name.
+    /// The target is not a valid label name.
     #[error("{name:?} cannot be the target_label of action {action}")]
     InvalidTarget {
         action: &'static str,
         /// As written.
         name: String,
     },
-    /// New names of labels that no label can have.
+    /// The replacement is not a valid label name.
     #[error("{0:?} cannot be the replacement of action labelmap")]
     InvalidName(String),
-    /// `hashmod` by nothing.
+    /// `hashmod` without a modulus.
     #[error("action hashmod needs a modulus above 0")]
     MissingModulus,
-    /// Options that the action does not look at.
+    /// Options that the action does not use.
     #[error("action {action} takes no {option}")]
     Superfluous {
         action: &'static str,
         /// The first such option.
         option: &'static str,
     },
-    /// A pattern that is none.
+    /// An invalid regular expression.
     #[error("regex is no regular expression")]
     Regex(#[source] RegexError),
 }
 
 impl RelabelError {
-    /// Who has to do something about it.
     pub fn kind(&self) -> ErrorKind {
         self.source.kind()
     }
 }
 
 impl RuleError {
-    /// Who has to do something about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::UnknownAction(_)
@@ -119,18 +116,17 @@ impl Relabel {
         Ok(Relabel { rules: rules.iter().enumerate().map(compile).collect::<Result<_, _>>()? })
     }
 
-    /// Applies the rules in order; `false` means that what has the labels is dropped. A label that gets an empty value is removed.
+    /// Applies the rules in order. Returns `false` if the target or entry is dropped. A label set to an empty value is removed.
     pub fn apply(&self, labels: &mut LabelSet) -> bool {
         self.rules.iter().all(|rule| rule.apply(labels))
     }
 
-    /// Whether there is nothing to do.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 }
 
-/// Whether `name` may be the name of a label: servers refuse others.
+/// Whether `name` is a label name that servers accept.
 pub fn is_label_name(name: &str) -> bool {
     !name.starts_with(|first: char| first.is_ascii_digit())
         && !name.is_empty()

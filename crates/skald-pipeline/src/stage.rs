@@ -28,32 +28,32 @@ impl Work {
 /// What a stage decided about an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// On to the next stage.
+    /// Pass it to the next stage.
     Keep,
-    /// The entry ends here; the stage has counted why.
+    /// Drop it. The stage has already counted the reason.
     Drop,
-    /// On to the next stage, but the source shall wait so long before its next line.
+    /// Pass it on, and make the source wait this long before its next line.
     Pause(Duration),
 }
 
-/// A stage that looks at one entry at a time and keeps nothing that could hold an entry back.
+/// A stage that processes one entry at a time and never holds one back.
 ///
-/// One per [`crate::Instance`], so it may have state of that source; what all instances share stands behind an `Arc`. That goes for regular
-/// expressions too: a clone of one has scratch space of its own, and there may be thousands of instances.
+/// There is one per [`crate::Instance`], so it may keep per-source state. Put shared state behind an `Arc`. That includes regular
+/// expressions: each clone has its own scratch space, and there may be thousands of instances.
 pub(crate) trait Stage: Send {
-    /// Changes the entry or drops it. What fails inside leaves the entry as it is.
+    /// Changes or drops the entry. On failure, the entry is left unchanged.
     fn process(&mut self, work: &mut Work, now: Now) -> Verdict;
 }
 
-/// A stage that may keep an entry for later, or let several go at once.
+/// A stage that may hold an entry back or release several at once.
 pub(crate) trait Holding: Send {
-    /// Takes one entry. What was held and goes now is appended to `released`, in order; the answer goes after it.
+    /// Processes one entry. Released entries are appended to `released` in order; the returned entry follows them.
     fn process(&mut self, work: Work, run: &mut Run, released: &mut Vec<Work>) -> Option<Work>;
 
-    /// Lets go of what has waited too long.
+    /// Releases held entries whose deadline has passed.
     fn tick(&mut self, run: &mut Run, released: &mut Vec<Work>);
 
-    /// Lets go of everything.
+    /// Releases all held entries.
     fn flush(&mut self, run: &mut Run, released: &mut Vec<Work>);
 
     /// When `tick` has something to do, monotonic.
@@ -63,11 +63,11 @@ pub(crate) trait Holding: Send {
     fn oldest_held(&self) -> Option<Mark>;
 }
 
-/// One passage through a pipeline.
+/// One pass through a pipeline.
 #[derive(Debug)]
 pub(crate) struct Run {
     pub(crate) now: Now,
-    /// How long the source shall wait: the longest that any stage asked for.
+    /// The longest pause that any stage requested.
     pub(crate) pause: Duration,
 }
 
@@ -109,7 +109,7 @@ impl Compiled {
         Compiled(Arc::new(move || Step::Each(Box::new(prototype.clone()))))
     }
 
-    /// Each instance begins with what `make` gives.
+    /// Each instance gets a new stage from `make`.
     pub(crate) fn holding<S: Holding + 'static>(make: impl Fn() -> S + Send + Sync + 'static) -> Self {
         Compiled(Arc::new(move || Step::Holding(Box::new(make()))))
     }
@@ -119,7 +119,7 @@ impl Compiled {
     }
 }
 
-/// What a stage is compiled with.
+/// The context for compiling a stage.
 pub(crate) struct Build<'a> {
     pub(crate) context: &'a crate::PipelineContext,
     /// The whole pipeline as text.
@@ -127,8 +127,8 @@ pub(crate) struct Build<'a> {
 }
 
 impl Build<'_> {
-    /// The name of a value that costs something to extract: `None` when nothing in the pipeline has the word, be it as a source, in a template
-    /// or by chance, and so no one can look at it.
+    /// Returns `name` if it appears anywhere in the pipeline's text or an inspector is set. Otherwise nothing can read the value, and the
+    /// cost of extracting it can be saved.
     pub(crate) fn if_mentioned(&self, name: &str) -> Option<Text> {
         (self.context.inspector.is_some() || self.text.contains(name)).then(|| name.into())
     }
@@ -139,7 +139,7 @@ pub(crate) trait Options {
     /// Checks the options and makes the stage.
     fn compile(&self, build: &Build<'_>) -> Result<Compiled, StageError>;
 
-    /// What is not wrong, and hardly meant so.
+    /// Warnings about valid but probably unintended options.
     fn oddities(&self) -> Vec<String> {
         Vec::new()
     }

@@ -1,4 +1,4 @@
-//! Promises of whole pipelines, over random stages and lines.
+//! Property tests of whole pipelines, with random stages and lines.
 
 use crate::stages::testing::{Bench, START, check, entry};
 use crate::{Entry, Inspected, Inspector, Mark, Pipeline};
@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Stages that take the line out of another, and drop none. They come first: of lines that were joined or packed they would cut the beginning.
+/// Stages that unwrap lines and drop none. They must come first, because they would cut off the start of joined or packed lines.
 const READING: &[&str] = &[
     "cri:",
     "cri: {max_partial_lines: 1}",
@@ -15,7 +15,7 @@ const READING: &[&str] = &[
     "match: {selector: '{s=\"1\"} |= \"x\"', stages: [{cri: }, {multiline: {firstline: 'a'}}]}",
 ];
 
-/// Other stages that hold entries back, or change all but the numbers in their lines.
+/// Other stages that hold or change entries, but keep the numbers in their lines.
 const KEEPING: &[&str] = &[
     "multiline: {firstline: '^a', max_lines: 3}",
     "multiline: {firstline: 'e ', max_wait_time: 5s}",
@@ -41,7 +41,7 @@ const DROPPING: &[&str] = &[
     "labels: {other: s}",
 ];
 
-/// What happens to a source: a line, or time that goes by and perhaps is noticed.
+/// An input event: a line, or time passing with or without a tick.
 #[derive(Debug, Clone)]
 enum Step {
     Line(String),

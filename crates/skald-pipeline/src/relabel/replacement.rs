@@ -1,8 +1,8 @@
 use ::regex::bytes::{Captures, Regex};
 
-/// A text with references to groups, as Go's `Regexp.Expand` reads it: `$1`, `$name`, `${name}`, `$$`. A `$` that begins none of them is itself.
+/// A template with capture group references, as in Go's `Regexp.Expand`: `$1`, `$name`, `${name}`, `$$`. Any other `$` is literal.
 ///
-/// `$name` takes all letters, digits and underscores that follow, so `$1x` is the group named `1x`. A group that there is not is empty.
+/// `$name` takes all following letters, digits and underscores, so `$1x` is the group named `1x`. An unknown group expands to nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Replacement {
     parts: Vec<Part>,
@@ -50,7 +50,7 @@ impl Replacement {
             match part {
                 Part::Literal(literal) => text.push_str(literal),
                 Part::Group(group) => {
-                    // Groups of a pattern over text are text.
+                    // Captures from UTF-8 text are valid UTF-8.
                     let matched = captures.get(*group).and_then(|matched| std::str::from_utf8(matched.as_bytes()).ok());
                     text.push_str(matched.unwrap_or_default());
                 }
@@ -68,7 +68,7 @@ impl Replacement {
     }
 }
 
-/// Name of the group at the beginning of `text`, which comes after a `$`, and what follows it.
+/// Parses the group name after a `$`. Returns it and the rest of `text`.
 fn reference(text: &str) -> Option<(&str, &str)> {
     let name_end = |text: &str| text.find(|char: char| !char.is_alphanumeric() && char != '_').unwrap_or(text.len());
     let (name, rest) = match text.strip_prefix('{') {

@@ -40,7 +40,7 @@ impl Rule {
         })
     }
 
-    /// Whether what has the labels stays.
+    /// Returns `false` if the target or entry is dropped.
     pub(super) fn apply(&self, labels: &mut LabelSet) -> bool {
         match &self.action {
             Action::Replace { target, value } => self.replace(labels, target, value),
@@ -60,7 +60,7 @@ impl Rule {
         true
     }
 
-    /// The values of the source labels; one that there is not is empty.
+    /// Joins the values of the source labels. A missing label counts as empty.
     fn joined(&self, labels: &LabelSet) -> String {
         let mut text = String::new();
         for (at, name) in self.sources.iter().enumerate() {
@@ -82,7 +82,7 @@ impl Rule {
     }
 
     fn map(&self, labels: &mut LabelSet, new_name: &Replacement) {
-        // What the rule sets is not mapped again.
+        // Iterate over a copy, so that new labels are not mapped again.
         for (name, value) in labels.clone().texts() {
             let Some(captures) = self.regex.captures(name.as_bytes()) else { continue };
             let new_name = new_name.expand(&captures);
@@ -126,7 +126,7 @@ fn written_target<'a>(config: &'a RelabelConfig, action: &'static str) -> Result
     config.target_label.as_deref().filter(|target| !target.is_empty()).ok_or(RuleError::MissingTarget { action })
 }
 
-/// A target that is a name as written.
+/// A literal target label.
 fn target(config: &RelabelConfig, action: &'static str) -> Result<Text, RuleError> {
     let target = written_target(config, action)?;
     if is_label_name(target) { Ok(target.into()) } else { Err(RuleError::InvalidTarget { action, name: target.to_owned() }) }

@@ -7,7 +7,7 @@ fn compile(yaml: &str) -> Relabel {
     Relabel::new(&rules).unwrap_or_else(|err| panic!("{yaml}: {}", chain(&err)))
 }
 
-/// What one rule makes of `labels`; "dropped" when it drops them.
+/// Checks the result of one rule on `labels`; "dropped" if it drops them.
 #[track_caller]
 fn check(rule: &str, labels: &str, want: &str) {
     let mut set = parse_labels(labels);
@@ -75,7 +75,7 @@ fn keepequal_and_dropequal_compare_with_the_target() {
 
 #[test]
 fn hashmod_is_the_end_of_the_md5_sum() {
-    // The sum of nothing is d41d8cd98f00b204e9800998ecf8427e, of "a" it is 0cc175b9c0f1b6a831c399e269772661.
+    // The MD5 of "" is d41d8cd98f00b204e9800998ecf8427e, and of "a" 0cc175b9c0f1b6a831c399e269772661.
     check(
         "source_labels: [none], target_label: b, modulus: 1000, action: hashmod",
         "a=1",

@@ -12,11 +12,11 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Cri {
-    /// Lines of different label sets that may be unfinished at a time: 100.
+    /// Maximum unfinished lines at a time, one per label set. Default: 100.
     max_partial_lines: Option<usize>,
-    /// Bytes of a line in pieces; the rest is cut when the next option says so.
+    /// Maximum size of a reassembled line. Only enforced with `max_partial_line_size_truncate`.
     max_partial_line_size: Option<String>,
-    /// Whether it is.
+    /// Whether to truncate lines at `max_partial_line_size`.
     max_partial_line_size_truncate: Option<bool>,
 }
 
@@ -40,7 +40,7 @@ impl Options for Cri {
     }
 }
 
-/// Names of what is extracted; `None` where no one looks at it.
+/// Names of the extracted values; `None` if unused.
 #[derive(Clone)]
 struct Names {
     stream: Text,
@@ -78,7 +78,7 @@ impl<'a> Parts<'a> {
         matches!(stream, "stdout" | "stderr").then_some(Parts { time, stream, flags, content: &line[at..] })
     }
 
-    /// Whether more of the same line follows. Of several tags the first says it.
+    /// Whether more of the same line follows. If there are several tags, the first decides.
     fn is_partial(&self) -> bool {
         self.flags == "P" || self.flags.starts_with("P:")
     }
@@ -111,7 +111,7 @@ impl Holding for Lines {
         self.partials.flush(released);
     }
 
-    /// None: the rest of a line may come late, and without it the line would be torn.
+    /// No timeout: the rest of a line may arrive late, and releasing early would split the line.
     fn next_deadline(&self) -> Option<Duration> {
         None
     }

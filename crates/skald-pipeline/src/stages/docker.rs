@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Docker cuts longer lines into pieces of this size. A shorter piece without a line feed is the last that a container wrote.
 const PIECE_BYTES: usize = 16 << 10;
-/// Lines of different label sets that may be unfinished at a time.
+/// Maximum unfinished lines at a time, one per label set.
 const PARTIAL_LINES_MAX: usize = 100;
 
 /// Reads lines of Docker's json-file logging driver.
@@ -33,7 +33,7 @@ impl Options for Docker {
 
 struct Lines {
     stream: Text,
-    /// Names of what is extracted besides; `None` where no one looks at it.
+    /// Names of the extracted values; `None` if unused.
     output: Option<Text>,
     timestamp: Option<Text>,
     memo: LabelMemo,
@@ -81,7 +81,7 @@ impl Holding for Lines {
         self.partials.flush(released);
     }
 
-    /// None: the rest of a line may come late, and without it the line would be torn.
+    /// No timeout: the rest of a line may arrive late, and releasing early would split the line.
     fn next_deadline(&self) -> Option<Duration> {
         None
     }
@@ -92,7 +92,7 @@ impl Holding for Lines {
 }
 
 impl Lines {
-    /// Takes stream and time.
+    /// Sets the stream label and the timestamp.
     fn describe(&mut self, work: &mut Work, read: &DockerLine<'_>) {
         if let Some(stream) = &read.stream {
             let before = work.entry.labels.clone();

@@ -12,19 +12,19 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Drop {
-    /// Extracted values that must be there.
+    /// Extracted values that must exist.
     source: Option<Names>,
-    /// Between them, when they are compared: `;`.
+    /// Joins the values for comparison. Default: `;`.
     separator: Option<String>,
-    /// What they are, exactly.
+    /// Must equal the joined values.
     value: Option<String>,
-    /// What is found in them; without `source`, in the line.
+    /// A regular expression searched for in the values or, without `source`, in the line.
     expression: Option<String>,
-    /// Least age.
+    /// Minimum age of dropped entries.
     older_than: Option<String>,
-    /// Most bytes that a line may have.
+    /// Lines over this size are dropped.
     longer_than: Option<String>,
-    /// The reason under which entries are counted.
+    /// The `reason` label for dropped entries.
     drop_counter_reason: Option<String>,
 }
 
@@ -91,7 +91,7 @@ enum TextCondition {
     Values {
         sources: Arc<[String]>,
         separator: Arc<str>,
-        /// `None` if it is enough that they are there.
+        /// `None` if the values only have to exist.
         wanted: Option<Wanted>,
     },
 }

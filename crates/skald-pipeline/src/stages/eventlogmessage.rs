@@ -6,18 +6,18 @@ use crate::{Now, StageError, Text};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
-/// Most values that are taken of one message.
+/// Maximum values extracted from one message.
 const VALUES_MAX: usize = 256;
 
 /// Extracts the `key: value` lines of a message of the Windows event log.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct EventLogMessage {
-    /// Extracted value that is the message: `message`.
+    /// The extracted value that holds the message. Default: `message`.
     source: Option<String>,
-    /// Whether keys that cannot name a label are left out; otherwise they are made to.
+    /// Whether to skip keys that are not valid label names, instead of sanitizing them.
     drop_invalid_labels: Option<bool>,
-    /// Whether what is extracted already is replaced; otherwise the new value has `_extracted` behind its name.
+    /// Whether to overwrite existing values. Otherwise the new name gets the suffix `_extracted`.
     overwrite_existing: Option<bool>,
 }
 
@@ -86,7 +86,7 @@ mod tests {
         }
     }
 
-    /// What is extracted from a message that is a label of the entry.
+    /// Checks the values extracted from `message`, which is passed as a label.
     #[track_caller]
     fn check(options: &str, message: &str, want: &[(&str, &str)]) {
         let bench = Bench::new("[]");

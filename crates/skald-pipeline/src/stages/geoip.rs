@@ -2,7 +2,7 @@ use crate::StageError;
 use crate::stage::{Build, Compiled, Options};
 use serde::{Deserialize, Serialize};
 
-/// Labels by a database of addresses: known, but not built in.
+/// GeoIP lookup: recognised, but not supported.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Geoip {}

@@ -16,19 +16,19 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Why malformed lines are dropped, as the counter says it.
+/// The drop reason for malformed lines.
 const MALFORMED: &str = "malformed_json";
 
 /// Extracts values of a JSON object.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Json {
-    /// Name of the value and the JMESPath that leads to it; without a path the name is it.
+    /// Maps names to JMESPath expressions. The expression defaults to the name.
     #[serde(deserialize_with = "or_default")]
     expressions: BTreeMap<String, Option<String>>,
-    /// Name of the value to read; else the line.
+    /// The extracted value to parse. Default: the line.
     source: Option<String>,
-    /// Whether an entry whose text is no JSON object is dropped.
+    /// Whether to drop entries that are not a JSON object.
     #[serde(deserialize_with = "or_default")]
     drop_malformed: bool,
 }
@@ -56,14 +56,14 @@ impl Options for Json {
 fn parse(name: &str, path: Option<&str>) -> Result<(Text, Ast), StageError> {
     let path = path.filter(|path| !path.is_empty()).unwrap_or(name);
     let parsed = jmespath::parse(path).map_err(|error| {
-        // The lines after the first draw an arrow to the place.
+        // Keep the first line; the others only point at the error position.
         let why = error.to_string().lines().next().unwrap_or_default().to_owned();
         StageError::invalid("expressions", format!("{name}: {path:?} is no JMESPath: {why}"))
     })?;
     Ok((name.into(), parsed))
 }
 
-/// The names that lead through objects to a value, if an expression is no more than that.
+/// The field names of an expression that is a plain path through objects.
 fn member_path(expression: &Ast) -> Option<Vec<&str>> {
     match expression {
         Ast::Field { name, .. } => Some(vec![name]),
@@ -77,9 +77,9 @@ fn member_path(expression: &Ast) -> Option<Vec<&str>> {
 }
 
 enum Query {
-    /// Members of objects, which are found in one walk without building anything.
+    /// Plain field paths, found in one pass without building a tree.
     Paths(Paths),
-    /// Anything else, on the whole object.
+    /// Other expressions, evaluated on the parsed object.
     Expressions(Vec<Ast>),
 }
 
@@ -92,9 +92,9 @@ struct Shared {
 struct Members {
     shared: Arc<Shared>,
     source: Source,
-    /// Set where malformed lines are dropped.
+    /// Set if malformed lines are dropped.
     dropped: Option<Counter>,
-    /// Of each name, of the line that is being read.
+    /// The current line's value for each name.
     values: Vec<Value>,
 }
 
@@ -119,7 +119,7 @@ impl Stage for Members {
 }
 
 impl Shared {
-    /// Finds the values in `text`; `None` when it is no JSON object, and then `values` mean nothing.
+    /// Extracts the values from `text`. Returns `None` if it is not a JSON object; `values` is then unspecified.
     fn find(&self, text: &str, values: &mut [Value]) -> Option<()> {
         self.find_strictly(text, values).or_else(|| self.find_strictly(&surrogates::mended(text)?, values))
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[serde(transparent)]
 pub(crate) struct LabelDrop(Vec<String>);
 
-/// Removes all labels but these, even those of the agent itself.
+/// Removes all other labels, including the agent's internal ones.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct LabelAllow(Vec<String>);
@@ -31,7 +31,7 @@ impl Options for LabelAllow {
 #[derive(Clone)]
 struct List {
     names: Arc<[String]>,
-    /// Whether the labels of the list stay or go.
+    /// Whether the listed labels are kept or removed.
     keep: bool,
     memo: LabelMemo,
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Makes labels of extracted values: names of labels, and of the values where these differ.
+/// Sets labels from extracted values. Maps each label name to the value's name, which defaults to the same.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Labels(BTreeMap<String, Option<String>>);

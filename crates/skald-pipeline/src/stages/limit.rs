@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Fewest label values that are told apart.
+/// Lower bound for the number of label values tracked.
 const DISTINCT_LABELS_MIN: usize = 10_000;
 
-/// A source waits no longer at a time, however low the limit.
+/// Maximum pause, however low the rate.
 const PAUSE_SECONDS_MAX: f64 = 86_400.0;
 
 /// Limits how many lines pass in a second.
@@ -21,9 +21,9 @@ pub(crate) struct Limit {
     burst: Option<u32>,
     /// Whether lines above the limit are dropped; otherwise the source waits.
     drop: Option<bool>,
-    /// Label of which each value has a limit of its own.
+    /// Applies a separate limit to each value of this label.
     by_label_name: Option<String>,
-    /// Values of it that are told apart.
+    /// Maximum label values tracked.
     max_distinct_labels: Option<usize>,
 }
 
@@ -55,7 +55,7 @@ struct Size {
     burst: f64,
 }
 
-/// Room for lines: filled by time up to the burst, emptied by lines. Below zero are lines that were let pass for a promise to wait.
+/// A token bucket. It goes negative when lines pass in exchange for a pause.
 #[derive(Debug, Clone, Copy)]
 struct Bucket {
     tokens: f64,
@@ -73,7 +73,7 @@ impl Bucket {
         self.filled = self.filled.max(now);
     }
 
-    /// Whether there was room for one line.
+    /// Takes a token if there is one.
     fn take(&mut self, size: Size, now: Duration) -> bool {
         self.fill(size, now);
         let room = self.tokens >= 1.0;
@@ -81,7 +81,7 @@ impl Bucket {
         room
     }
 
-    /// Lets a line pass and says how long to wait for it.
+    /// Takes a token on credit and returns how long to pause.
     fn borrow(&mut self, size: Size, now: Duration) -> Duration {
         self.fill(size, now);
         self.tokens -= 1.0;
@@ -154,7 +154,7 @@ impl ByLabel {
         buckets.entry(Text::clone(value)).or_insert_with(|| Bucket::full(self.size, now)).take(self.size, now)
     }
 
-    /// Forgets values that have been quiet until their limit was as new; if there are none, all.
+    /// Evicts the buckets that have refilled completely, or all buckets if that frees none.
     fn make_room(&self, buckets: &mut FxHashMap<Text, Bucket>, now: Duration) {
         buckets.retain(|_, bucket| {
             bucket.fill(self.size, now);
@@ -251,7 +251,7 @@ mod tests {
         }
         bench.advance(Duration::from_secs(2));
         assert_eq!(bench.push("{app=busy} x").len(), 1);
-        // Here those that were quiet make room for a new one.
+        // Idle values are evicted to make room for a new one.
         assert_eq!(bench.push("{app=new} x").len(), 1);
         assert!(bench.push("{app=busy} x").is_empty());
         for at in 0..DISTINCT_LABELS_MIN {

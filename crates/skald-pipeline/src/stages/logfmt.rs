@@ -12,10 +12,10 @@ use std::sync::Arc;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Logfmt {
-    /// Name of the value and its key; without a key the name is it.
+    /// Maps names to keys. The key defaults to the name.
     #[serde(deserialize_with = "or_default")]
     mapping: BTreeMap<String, Option<String>>,
-    /// Name of the value to read; else the line.
+    /// The extracted value to parse. Default: the line.
     source: Option<String>,
 }
 

@@ -11,18 +11,17 @@ use skald_logql::exec::EntrySelector;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Runs stages on the entries that a selector means, or drops these.
+/// Runs nested stages on the entries that match a selector, or drops them.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Match {
     /// Label matchers and line filters.
     selector: Option<String>,
-    /// What is run.
     #[serde(deserialize_with = "super::or_default")]
     stages: Vec<StageConfig>,
     /// `keep` or `drop`.
     action: Option<String>,
-    /// The reason under which entries are counted.
+    /// The `reason` label for dropped entries.
     drop_counter_reason: Option<String>,
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Counts entries, or what was extracted of them, by their labels.
+/// Updates metrics from entries or their extracted values, with one series per label set.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Metrics(BTreeMap<String, MetricOptions>);
@@ -33,7 +33,7 @@ struct Rule {
     metric: Arc<Metric>,
     /// Name of the extracted value.
     source: Text,
-    /// The only text of the value that counts.
+    /// If set, only entries with this value count.
     only: Option<String>,
     /// Whether all entries count, with or without a value.
     all: bool,
@@ -60,7 +60,7 @@ fn shown(labels: &LabelSet) -> LabelSet {
 }
 
 impl Rule {
-    /// What an entry changes; `None` when it does not count.
+    /// The update for an entry; `None` if it does not count.
     fn change(&self, work: &Work) -> Option<Change> {
         let value = work.extracted.get(&self.source);
         if !self.all {

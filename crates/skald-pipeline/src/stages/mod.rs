@@ -1,4 +1,4 @@
-//! The stages, one module each: its options and what it does. The table of names is here.
+//! The table of stage names. Each stage has its own module with its options and implementation.
 
 mod cri;
 mod decolorize;
@@ -40,7 +40,7 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq)]
 pub struct StageConfig(Kind);
 
-/// Declares the stages: the name in the configuration, other names it has, the type of its options.
+/// Declares each stage's name, aliases and options type.
 macro_rules! stages {
     ($($variant:ident: $name:literal $(or $alias:literal)* => $options:ty,)*) => {
         #[derive(Debug, Clone, PartialEq)]
@@ -49,7 +49,7 @@ macro_rules! stages {
         }
 
         impl Kind {
-            /// Reads the options of the stage `name`; nothing there means no options. `None` is an unknown stage.
+            /// Deserializes the options of stage `name`; null means the defaults. Returns `None` for an unknown stage.
             fn read<'de, A: MapAccess<'de>>(name: &str, map: &mut A) -> Result<Option<Self>, A::Error> {
                 Ok(match name {
                     $($name $(| $alias)* => Some(Kind::$variant(map.next_value::<Option<$options>>()?.unwrap_or_default())),)*
@@ -113,7 +113,6 @@ stages! {
 }
 
 impl StageConfig {
-    /// Name of the stage.
     pub fn name(&self) -> &'static str {
         self.0.name()
     }
@@ -162,7 +161,7 @@ impl<'de> Visitor<'de> for OneStage {
     }
 }
 
-/// For an option that may be there without a value: reads nothing as the default.
+/// Deserializes null as the default value.
 pub(crate) fn or_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     Ok(Option::<T>::deserialize(deserializer)?.unwrap_or_default())
 }

@@ -16,11 +16,11 @@ const LABEL_SETS_MAX: usize = 1000;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Multiline {
-    /// What is found in each first line.
+    /// A regular expression that matches first lines.
     firstline: Option<String>,
-    /// How long to wait for another line: 3s.
+    /// How long to wait for another line. Default: 3s.
     max_wait_time: Option<String>,
-    /// Most lines of an entry: 128.
+    /// Maximum lines per entry. Default: 128.
     max_lines: Option<usize>,
 }
 
@@ -45,16 +45,16 @@ struct Limits {
 /// The unfinished blocks of one source.
 struct Blocks {
     limits: Limits,
-    /// Of each label set that had a first line.
+    /// One block for each label set that has had a first line.
     by_labels: FxHashMap<LabelSet, Block>,
-    /// Of all held lines.
+    /// Total size of the held lines.
     bytes: usize,
 }
 
 enum Block {
-    /// Nothing is held, and the next line begins anew.
+    /// Nothing is held; the next line starts a new block.
     Ended,
-    /// Nothing is held, but the lines that follow belong to an entry that had too many. This is its beginning, without its line.
+    /// Nothing is held, but the next lines continue an entry that hit the line limit. Keeps that entry without its text.
     Continued(Box<Work>),
     /// Lines are held.
     Open { work: Box<Work>, lines: usize, deadline: Duration },
@@ -89,7 +89,7 @@ impl Blocks {
         }
     }
 
-    /// Lets all blocks go for which `ends` holds, in the order in which they began.
+    /// Releases the blocks for which `ends` is true, in the order they started.
     fn end(&mut self, ends: impl Fn(&Block) -> bool, released: &mut Vec<Work>) {
         let blocks = self.by_labels.values_mut().filter(|block| ends(block));
         let mut ended: Vec<Work> = blocks.filter_map(|block| block.end(&mut self.bytes)).collect();

@@ -1,4 +1,4 @@
-//! How options are read that several stages have.
+//! Parsing of options that several stages share.
 
 use crate::relabel::is_label_name;
 use crate::{StageError, Text};
@@ -17,7 +17,7 @@ pub(crate) fn not_empty<'a>(option: &'static str, text: Option<&'a str>) -> Resu
     }
 }
 
-/// An option that has to be there.
+/// A required, non-empty option.
 pub(crate) fn required<'a>(option: &'static str, text: Option<&'a str>) -> Result<&'a str, StageError> {
     text.filter(|text| !text.is_empty()).ok_or(StageError::Missing { option })
 }
@@ -27,18 +27,18 @@ pub(crate) fn reason<'a>(text: Option<&'a str>, default: &'a str) -> &'a str {
     text.filter(|text| !text.is_empty()).unwrap_or(default)
 }
 
-/// A pattern that is searched for, in Go's syntax.
+/// An unanchored regular expression in Go's syntax.
 pub(crate) fn regex(option: &'static str, pattern: &str) -> Result<Arc<Regex>, StageError> {
     compile(pattern, Flags::SEARCH).map(Arc::new).map_err(|source| StageError::Regex { option, source })
 }
 
-/// A duration as Go writes it, not below zero.
+/// A non-negative Go duration.
 pub(crate) fn duration(option: &'static str, text: &str) -> Result<Duration, StageError> {
     let nanos = parse_go_duration(text).map_err(|err| StageError::invalid(option, err.to_string()))?;
     u64::try_from(nanos).map(Duration::from_nanos).map_err(|_| StageError::invalid(option, "may not be negative"))
 }
 
-/// A size: a number with a unit in any case; `kb` is 1024.
+/// A size with a case-insensitive unit; `kb` is 1024.
 pub(crate) fn bytes(option: &'static str, text: &str) -> Result<usize, StageError> {
     let invalid = || StageError::invalid(option, format!("{text:?} is no size, such as 8192 or 8kb"));
     let text = text.trim();
@@ -56,7 +56,7 @@ pub(crate) fn bytes(option: &'static str, text: &str) -> Result<usize, StageErro
     bytes.ok_or_else(invalid)
 }
 
-/// A map from names of labels to names of values; no value is the label's own name.
+/// Pairs each label name with the name of its source value, which defaults to the label name.
 pub(crate) fn sources(names: &BTreeMap<String, Option<String>>) -> Result<Arc<[(Text, Text)]>, StageError> {
     let pair = |(label, source): (&String, &Option<String>)| {
         if !is_label_name(label) {

@@ -4,7 +4,7 @@ use crate::{Now, StageError};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Makes an extracted value the line.
+/// Replaces the line with an extracted value.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Output {

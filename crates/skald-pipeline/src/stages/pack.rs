@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub(crate) struct Pack {
     /// Labels or extracted values that are packed; labels are removed from the entry.
     labels: Option<Vec<String>>,
-    /// Whether the entry's time becomes the present: so that what is packed into one stream is in order.
+    /// Whether to set the timestamp to now, so that entries packed into one stream are in order.
     ingest_timestamp: Option<bool>,
 }
 

@@ -1,4 +1,4 @@
-//! Lines that container runtimes have cut in pieces.
+//! Reassembles lines that a container runtime has split.
 
 use crate::stage::Work;
 use crate::{LabelSet, Mark};
@@ -6,16 +6,16 @@ use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use skald_model::Timestamp;
 
-/// Bytes of pieces that one source may hold. A line that grows beyond goes out in parts.
+/// Maximum bytes held per source. A longer line is emitted in parts.
 const PENDING_BYTES_MAX: usize = 4 << 20;
 
-/// Pieces of lines whose last piece has not come, one line per label set.
+/// Unfinished lines, one per label set.
 pub(super) struct Partials {
-    /// The first piece of each, with the text of all so far; in the order in which they began.
+    /// Each line's first piece, with all text received so far, oldest first.
     pending: Vec<Work>,
     bytes: usize,
     lines_max: usize,
-    /// Bytes of a line that are kept; the rest is cut.
+    /// Longer lines are truncated.
     line_bytes_max: usize,
 }
 
@@ -24,7 +24,7 @@ impl Partials {
         Partials { pending: Vec::new(), bytes: 0, lines_max, line_bytes_max }
     }
 
-    /// Keeps a piece that is not the last. When there are too many lines or bytes, all go out as they are.
+    /// Holds a non-final piece. If the line or byte limit is exceeded, all held lines are released as they are.
     pub(super) fn add(&mut self, mut work: Work, released: &mut Vec<Work>) {
         match self.place(&work.entry.labels) {
             Some(at) => {
@@ -50,7 +50,7 @@ impl Partials {
         }
     }
 
-    /// Puts the pieces before a last one in front of it.
+    /// Prepends the held pieces to a final piece.
     pub(super) fn complete(&mut self, mut last: Work) -> Work {
         if self.pending.is_empty() {
             return last;
@@ -86,7 +86,7 @@ fn append(line: &mut String, piece: &str, most: usize) {
     line.push_str(if piece.len() <= room { piece } else { &piece[..piece.floor_char_boundary(room)] });
 }
 
-/// Reads the time of a line, which is as RFC 3339 says. In UTC, as all runtimes write it, that takes few instructions.
+/// Parses an RFC 3339 timestamp, with a fast path for UTC, which all runtimes use.
 pub(super) fn read_time(text: &str) -> Option<Timestamp> {
     let time = utc_time(text.as_bytes()).or_else(|| text.parse().ok())?;
     i64::try_from(time.as_nanosecond()).ok().map(Timestamp)

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use skald_logql::regex::capture_groups;
 use std::sync::Arc;
 
-/// Extracts what named groups of a regular expression match.
+/// Extracts the named capture groups of a regular expression.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RegexOptions {
     /// In Go's syntax, not anchored.
     expression: Option<String>,
-    /// Name of the value to read; else the line.
+    /// The extracted value to parse. Default: the line.
     source: Option<String>,
 }
 

@@ -4,15 +4,15 @@ use skald_logql::template::{Dialect, LabelMap, Subject, Template};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// What a stage's template calls the value that it changes, and the line.
+/// Template variable names for the value being changed and for the line.
 const VALUE: &str = "Value";
 const ENTRY: &str = "Entry";
 
-/// A compiled template over what was extracted.
+/// A compiled template over extracted values.
 #[derive(Debug, Clone)]
 pub(super) struct Rendering(Arc<Template>);
 
-/// What a template sees of an entry, but for `.Value`.
+/// An entry's template variables, except `.Value`.
 pub(super) struct Seen<'a> {
     work: &'a Work,
     now: Now,
@@ -25,7 +25,7 @@ impl Rendering {
         Ok(Rendering(Arc::new(template)))
     }
 
-    /// Looks up what the template can see of an entry: extracted values by their names and the line as `.Entry`.
+    /// Collects an entry's template variables: extracted values by name, and the line as `.Entry`.
     pub(super) fn seen<'a>(&'a self, work: &'a Work, now: Now) -> Seen<'a> {
         let mut pairs = Vec::new();
         let sees_all = self.0.sees_all_labels();
@@ -42,7 +42,7 @@ impl Rendering {
         Seen { work, now, pairs }
     }
 
-    /// Renders it with `value` as `.Value`. `None` when it fails, or would pass its bounds.
+    /// Renders the template with `value` as `.Value`. Returns `None` if it fails or exceeds its limits.
     pub(super) fn render(&self, seen: &Seen<'_>, value: &str) -> Option<String> {
         if let Some(text) = self.0.only_text() {
             return Some(text.to_owned());

@@ -11,18 +11,18 @@ use skald_logql::regex::captures_in;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// A text that would become longer by more than this stays as it is.
+/// Text that would grow by more than this is left unchanged.
 const GROWTH_MAX: usize = 1 << 20;
 
-/// Puts something else in the place of what groups of a regular expression match.
+/// Replaces the text matched by the capture groups of a regular expression.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Replace {
     /// In Go's syntax, not anchored.
     expression: Option<String>,
-    /// Name of the value to change; else the line.
+    /// The extracted value to change. Default: the line.
     source: Option<String>,
-    /// Template of what is put there.
+    /// The replacement template.
     replace: Option<String>,
 }
 
@@ -47,13 +47,13 @@ impl Options for Replace {
 #[derive(Clone)]
 struct Replacing {
     regex: Arc<Regex>,
-    /// Numbers and names of groups that have one.
+    /// Numbers and names of the named groups.
     groups: Arc<[(usize, Text)]>,
     source: Source,
     rendering: Rendering,
 }
 
-/// A text with the replacements, and what stands for the named groups now.
+/// The new text and the new values of the named groups.
 type Replaced = (String, Vec<(Text, String)>);
 
 impl Stage for Replacing {
@@ -71,7 +71,7 @@ impl Stage for Replacing {
 }
 
 impl Replacing {
-    /// `None` where nothing matches, there is nothing to change, or the template fails.
+    /// Returns `None` if the source is missing, nothing matches or the template fails.
     fn replace(&self, work: &Work, now: Now) -> Option<Replaced> {
         let text = match self.source.name() {
             None => Cow::Borrowed(work.entry.line.as_str()),
@@ -89,7 +89,7 @@ impl Replacing {
         let mut done = 0;
         for captures in captures_in(&self.regex, text) {
             for group in 1..captures.len() {
-                // A group inside one that was replaced is gone.
+                // Skip groups nested in one that was already replaced.
                 let Some(found) = captures.get(group).filter(|found| found.start() >= done) else { continue };
                 out.push_str(text.get(done..found.start())?);
                 let value = self.rendering.render(seen, text.get(found.range())?)?;
@@ -111,7 +111,7 @@ mod tests {
     use crate::stages::testing::{check, refused};
     use proptest::prelude::*;
 
-    /// What becomes of the line `line` of the app `web`.
+    /// Checks the result for `line` with the label `app=web`.
     #[track_caller]
     fn check_line(expression: &str, replace: &str, line: &str, want: &str) {
         let yaml = format!("- replace: {{expression: '{expression}', replace: '{replace}'}}");

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use skald_model::seam::Random;
 use std::sync::Arc;
 
-/// Lets a random part of the entries through.
+/// Keeps a random sample of the entries.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Sampling {
-    /// The part, from 0 to 1.
+    /// The fraction to keep, from 0 to 1.
     rate: Option<f64>,
-    /// The reason under which the others are counted.
+    /// The `reason` label for dropped entries.
     drop_counter_reason: Option<String>,
 }
 
@@ -36,7 +36,7 @@ struct Sampled {
 
 impl Stage for Sampled {
     fn process(&mut self, _work: &mut Work, _now: Now) -> Verdict {
-        // As many bits as a float has, so the number is from 0 to below 1.
+        // 53 bits fit a float exactly, so the number is in `[0, 1)`.
         let number = (self.random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
         if number < self.rate {
             return Verdict::Keep;

@@ -8,7 +8,7 @@ use crate::{StageError, Text};
 pub(super) struct Source(Option<Text>);
 
 impl Source {
-    /// Of the option `source`, which may be absent but not empty.
+    /// Parses the `source` option, which may be absent but not empty.
     pub(super) fn optional(option: Option<&str>) -> Result<Self, StageError> {
         Ok(Source(not_empty("source", option)?.map(Text::from)))
     }
@@ -18,7 +18,7 @@ impl Source {
         self.0.as_ref()
     }
 
-    /// Gives `read` the text, and what it may change; `None` where there is no text.
+    /// Calls `read` with the text and the extracted values. Returns `None` if there is no text.
     pub(super) fn read<T>(&self, work: &mut Work, read: impl FnOnce(&str, &mut Extracted) -> T) -> Option<T> {
         match &self.0 {
             None => Some(read(&work.entry.line, &mut work.extracted)),

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Makes structured metadata of extracted values or labels: names, and those of the values where these differ.
+/// Sets structured metadata from extracted values or labels. Maps each name to the value's name, which defaults to the same.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct StructuredMetadata(BTreeMap<String, Option<String>>);

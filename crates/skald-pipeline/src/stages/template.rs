@@ -5,7 +5,7 @@ use crate::stage::{Build, Compiled, Options, Stage, Verdict, Work};
 use crate::{Now, StageError, Text};
 use serde::{Deserialize, Serialize};
 
-/// Makes an extracted value of others.
+/// Sets an extracted value from a template.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct TemplateOptions {
@@ -46,7 +46,7 @@ impl Stage for Rendered {
 mod tests {
     use crate::stages::testing::{check, refused};
 
-    /// What a template makes of `app="Web"` and the line `Line`, as the line.
+    /// Checks a template's output for `app="Web"` and the line `Line`.
     #[track_caller]
     fn check_template(source: &str, template: &str, want: &str) {
         let yaml = format!("[{{template: {{source: {source}, template: '{template}'}}}}, {{output: {{source: {source}}}}}]");

@@ -5,18 +5,17 @@ use crate::{Now, StageError, Text};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
-/// The label that says to which tenant an entry goes.
+/// The label that holds an entry's tenant.
 pub(crate) const TENANT: &str = "__tenant_id__";
 
-/// Says to which tenant an entry goes.
+/// Sets an entry's tenant.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Tenant {
-    /// Extracted value that has it.
+    /// The extracted value to take it from.
     source: Option<String>,
-    /// Label that has it.
+    /// The label to take it from.
     label: Option<String>,
-    /// The tenant.
     value: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! How the tests of stages write pipelines and entries.
+//! Helpers for testing stages.
 
 use crate::{Counters, CustomMetrics, Entry, Instance, LabelSet, Mark, Now, Pipeline, PipelineContext, StageConfig};
 use skald_model::Timestamp;
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// 2024-05-06T07:08:09Z, when the tests begin.
 pub(crate) const START: i64 = 1_714_979_289_000_000_000;
 
-/// A pipeline, one source, and a clock that stands until it is moved.
+/// A pipeline, one source and a manual clock.
 pub(crate) struct Bench {
     pub(crate) pipeline: Pipeline,
     pub(crate) instance: Instance,
@@ -30,7 +30,7 @@ impl Bench {
         Bench { instance: pipeline.instance(), pipeline, context, now, marks: 0, pause: Duration::ZERO }
     }
 
-    /// Lets time go by; nothing else happens.
+    /// Advances the clock without ticking the stages.
     pub(crate) fn advance(&mut self, by: Duration) {
         self.now = Now { wall: self.now.wall.plus(by), monotonic: self.now.monotonic + by };
     }
@@ -56,7 +56,7 @@ impl Bench {
         out
     }
 
-    /// `reason:count`, of those that are not zero.
+    /// The non-zero drop counters, as `reason:count`.
     pub(crate) fn dropped(&self) -> Vec<String> {
         self.context.counters.reasons().iter().filter(|(_, lines)| *lines > 0).map(|(reason, lines)| format!("{reason}:{lines}")).collect()
     }
@@ -94,7 +94,7 @@ pub(crate) fn parse_labels(text: &str) -> LabelSet {
     text.split(", ").map(pair).collect()
 }
 
-/// As `{labels} line`, with the timestamp's distance from the start where it is not that, and structured metadata.
+/// Formats an entry as `{labels} line`, with any timestamp offset from the start and any structured metadata.
 pub(crate) fn show(entry: &Entry) -> String {
     let mut text = format!("{} ", entry.labels);
     if entry.timestamp.0 != START {
@@ -110,7 +110,7 @@ pub(crate) fn show_all(entries: &[Entry]) -> Vec<String> {
     entries.iter().map(show).collect()
 }
 
-/// What a new instance of a pipeline makes of some lines, with a flush at the end.
+/// Runs `lines` through a new instance, flushes it and checks the output.
 #[track_caller]
 pub(crate) fn check(yaml: &str, lines: &[&str], want: &[&str]) {
     let mut bench = Bench::new(yaml);
@@ -119,7 +119,7 @@ pub(crate) fn check(yaml: &str, lines: &[&str], want: &[&str]) {
     assert_eq!(show_all(&got), want, "{yaml}");
 }
 
-/// How a pipeline is refused, when it is read or when it is compiled: the error ends in `want`.
+/// Checks that parsing or compiling the pipeline fails with an error that contains `want`.
 #[track_caller]
 pub(crate) fn refused(yaml: &str, want: &str) {
     let text = match serde_saphyr::from_str::<Vec<StageConfig>>(yaml) {

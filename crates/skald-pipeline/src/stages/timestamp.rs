@@ -21,10 +21,10 @@ pub(crate) struct TimestampOptions {
     source: Option<String>,
     /// A known name, or a layout.
     format: Option<String>,
-    /// Tried in order where `format` does not fit.
+    /// Tried in order if `format` does not match.
     #[serde(deserialize_with = "or_default")]
     fallback_formats: Vec<String>,
-    /// Name of the zone of times that say no offset.
+    /// The time zone for timestamps without an offset.
     location: Option<String>,
     /// `fudge` or `skip`.
     action_on_failure: Option<String>,
@@ -53,7 +53,7 @@ impl Options for TimestampOptions {
 struct Reads {
     source: Text,
     formats: Arc<[Format]>,
-    /// Set where failures are fudged.
+    /// Set if the action on failure is `fudge`.
     last: Option<LastTimes>,
 }
 

@@ -6,10 +6,10 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// Ways through objects, as a tree: what several begin with is gone once.
+/// A trie of field paths, so that a shared prefix is walked once.
 #[derive(Debug, Default)]
 pub(super) struct Paths {
-    /// Places of the values that end here.
+    /// Indexes of the values whose path ends here.
     wanted: Vec<usize>,
     members: Vec<(String, Paths)>,
 }
@@ -32,7 +32,7 @@ impl Paths {
         self.members[at].1.add(rest, place);
     }
 
-    /// Finds the values in `text`, null where there is none; `None` when the text is no JSON object.
+    /// Extracts the values from `text`, with null for missing ones. Returns `None` if it is not a JSON object.
     pub(super) fn find(&self, text: &str, values: &mut [Value]) -> Option<()> {
         values.fill(Value::Null);
         let mut json = serde_json::Deserializer::from_str(text);
@@ -40,13 +40,13 @@ impl Paths {
         json.end().ok()
     }
 
-    /// Makes null all that ends here and below: of a name that comes twice the last counts.
+    /// Resets all values in this subtree to null, so that the last of duplicate keys wins.
     fn forget(&self, values: &mut [Value]) {
         self.wanted.iter().for_each(|place| values[*place] = Value::Null);
         self.members.iter().for_each(|(_, below)| below.forget(values));
     }
 
-    /// Takes all values from one that was built.
+    /// Extracts all values from a parsed tree.
     fn take(&self, variable: &Variable, values: &mut [Value]) {
         self.wanted.iter().for_each(|place| values[*place] = text::value(variable));
         self.members.iter().for_each(|(name, below)| below.take(&variable.get_field(name), values));
@@ -60,7 +60,7 @@ impl Paths {
     }
 }
 
-/// Reads an object and takes of it what lies on the paths; anything else is an error.
+/// Visits an object and extracts the values on the paths. Any other type is an error.
 struct Object<'p, 'v> {
     paths: &'p Paths,
     values: &'v mut [Value],
@@ -87,7 +87,7 @@ impl<'de> Visitor<'de> for Object<'_, '_> {
     }
 }
 
-/// Reads a name; gives where it leads.
+/// Visits a key and returns its subtree.
 struct Member<'p>(&'p Paths);
 
 impl<'de, 'p> DeserializeSeed<'de> for Member<'p> {

@@ -1,4 +1,4 @@
-/// The text with `\ufffd` for each escape that is half of a pair, which other readers of JSON take; `None` where there is none.
+/// Replaces escapes of lone surrogates, which other JSON parsers accept, with `\ufffd`. Returns `None` if there are none.
 pub(super) fn mended(text: &str) -> Option<String> {
     let (mut out, mut rest) = (String::new(), text);
     while let Some(at) = rest.find('\\') {
@@ -20,7 +20,7 @@ pub(super) fn mended(text: &str) -> Option<String> {
     (out != text).then_some(out)
 }
 
-/// The number of the escape `\uXXXX` that a text begins with.
+/// The code unit of the `\uXXXX` escape at the start of `text`.
 fn unit(text: &str) -> Option<u32> {
     let digits = text.strip_prefix("\\u")?.get(..4)?;
     u32::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))

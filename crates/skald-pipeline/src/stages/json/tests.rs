@@ -2,7 +2,7 @@ use super::*;
 use crate::stages::testing::{Bench, check, refused};
 use proptest::prelude::*;
 
-/// What expressions give of a text, each as `name=value`, nulls left out; `malformed` when it is no object.
+/// The extracted values as `name=value`, without nulls, or `malformed` if `text` is not an object.
 fn extract(expressions: &[(&str, &str)], text: &str) -> String {
     let parsed: Vec<_> = expressions.iter().map(|(name, path)| parse(name, Some(path)).expect("is a path")).collect();
     let (names, expressions): (Vec<Text>, Vec<Ast>) = parsed.into_iter().unzip();
@@ -21,7 +21,7 @@ fn extract(expressions: &[(&str, &str)], text: &str) -> String {
     }
 }
 
-/// By paths, and by the same paths beside an expression that has the whole object built.
+/// Checks the paths alone, and together with an expression that forces a full parse.
 #[track_caller]
 fn check_both(paths: &[(&str, &str)], text: &str, want: &str) {
     assert_eq!(extract(paths, text), want, "{text}");
@@ -132,7 +132,7 @@ fn json() -> impl Strategy<Value = serde_json::Value> {
     })
 }
 
-/// The text of what a path leads to in a tree.
+/// The value at `path` in `tree`, as text.
 fn by_tree(tree: &serde_json::Value, path: &[String]) -> Option<String> {
     match path.iter().try_fold(tree, |value, name| value.as_object()?.get(name))? {
         serde_json::Value::Null => None,
@@ -168,7 +168,7 @@ proptest! {
     }
 }
 
-/// Whole numbers are one, however they are written.
+/// Normalises numbers, so that their spelling does not matter.
 fn sorted(value: serde_json::Value) -> serde_json::Value {
     match value {
         serde_json::Value::Number(number) => number.as_f64().into(),

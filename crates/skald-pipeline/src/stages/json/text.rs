@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::ser::{CompactFormatter, Formatter};
 use std::io;
 
-/// A value as stages know it: what is composed is JSON text.
+/// Converts to an extracted value. Arrays and objects become JSON text.
 pub(super) fn value(variable: &Variable) -> Value {
     match variable {
         Variable::Null | Variable::Expref(_) => Value::Null,
@@ -15,7 +15,7 @@ pub(super) fn value(variable: &Variable) -> Value {
     }
 }
 
-/// As JSON text, members in order of their names.
+/// Compact JSON with sorted keys.
 fn compact(variable: &Variable) -> Option<String> {
     let mut out = Vec::new();
     variable.serialize(&mut serde_json::Serializer::with_formatter(&mut out, ShortNumbers)).ok()?;

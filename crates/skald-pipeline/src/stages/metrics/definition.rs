@@ -6,13 +6,13 @@ use crate::{PipelineContext, StageError};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// What names begin with that say nothing else.
+/// The default prefix of metric names.
 const PREFIX: &str = "promtail_custom_";
 const MAX_IDLE: Duration = Duration::from_secs(300);
 const MAX_IDLE_MIN: Duration = Duration::from_secs(1);
-/// Upper bounds of a histogram that says none.
+/// The default histogram buckets.
 const BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
-/// Upper bounds that a histogram may have.
+/// Maximum buckets per histogram.
 const BUCKETS_MAX: usize = 1000;
 
 /// One metric of the stage.
@@ -24,7 +24,7 @@ pub(super) struct MetricOptions {
     kind: String,
     #[serde(deserialize_with = "or_default")]
     description: String,
-    /// Name of the extracted value; else that of the metric.
+    /// The extracted value to use. Default: the metric's name.
     source: Option<String>,
     prefix: Option<String>,
     max_idle_duration: Option<String>,
@@ -38,7 +38,7 @@ pub(super) struct MetricOptions {
 struct ActionOptions {
     #[serde(deserialize_with = "or_default")]
     action: String,
-    /// The only value that counts.
+    /// If set, only entries with this value count.
     value: Option<String>,
     /// Whether all entries count; for counters.
     #[serde(deserialize_with = "or_default")]
@@ -50,7 +50,7 @@ struct ActionOptions {
     buckets: Vec<f64>,
 }
 
-/// What an entry that counts does.
+/// How a matching entry updates the metric.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Action {
     /// Adds the length of its line.

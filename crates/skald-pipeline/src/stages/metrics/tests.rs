@@ -2,7 +2,7 @@ use crate::stages::testing::{Bench, chain, refused, stages};
 use crate::{CustomMetrics, Pipeline, Sample};
 use std::time::Duration;
 
-/// All metrics, a line each series: `name{labels} value`, of histograms `le:count … sum`.
+/// One line per series: `name{labels} value`, or `le:count … sum` for a histogram.
 fn shown(bench: &Bench) -> Vec<String> {
     let mut lines = Vec::new();
     for family in bench.context.metrics.snapshot(bench.now) {
@@ -20,7 +20,7 @@ fn shown(bench: &Bench) -> Vec<String> {
     lines
 }
 
-/// What one metric `m` over `m=` of logfmt lines shows.
+/// Checks a metric `m` over the `m=` field of logfmt lines.
 #[track_caller]
 fn check(options: &str, lines: &[&str], want: &[&str]) {
     let mut bench = Bench::new(&format!("[{{logfmt: {{mapping: {{m: }}}}}}, {{metrics: {{m: {options}}}}}]"));

@@ -1,7 +1,7 @@
 use crate::extracted::Value;
 use skald_logql::units::{parse_float, parse_go_duration};
 
-/// The number that a value is; texts may be numbers, or durations, which count in seconds.
+/// Converts a value to a number. Text may be a number or a duration, which is converted to seconds.
 pub(super) fn number(value: &Value) -> Option<f64> {
     match value {
         Value::Number(number) => Some(*number),

@@ -51,7 +51,7 @@ fn a_block_waits_for_its_time() {
     bench.advance(second);
     assert_eq!(show_all(&bench.tick()), ["{} a\n b"]);
     assert_eq!(bench.instance.next_deadline(), None);
-    // What follows is an entry of its own time.
+    // The next line starts a new entry with its own timestamp.
     assert!(bench.push(" c").is_empty());
     assert_eq!(show_all(&bench.push("d")), ["{} @+5000000000ns  c"]);
 }

@@ -4,7 +4,7 @@ use skald_model::Timestamp;
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
-/// Names that stand for layouts.
+/// Named layouts.
 const NAMED: [(&str, &str); 10] = [
     ("ANSIC", "Mon Jan _2 15:04:05 2006"),
     ("UnixDate", "Mon Jan _2 15:04:05 MST 2006"),
@@ -18,10 +18,10 @@ const NAMED: [(&str, &str); 10] = [
     ("RFC3339Nano", "2006-01-02T15:04:05.999999999Z07:00"),
 ];
 
-/// How a text says a time.
+/// A timestamp format.
 #[derive(Debug, Clone)]
 pub(super) enum Format {
-    /// A number of so many nanoseconds since 1970, which may have a fraction.
+    /// A Unix time in units of `unit` nanoseconds, possibly with a fraction.
     Unix {
         unit: i128,
         fraction: bool,
@@ -33,7 +33,7 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// Of a name, or a layout. `zone` is where a layout's times are meant that say no offset.
+    /// `format` is a known name or a layout. `zone` applies to timestamps without an offset.
     pub(super) fn new(format: &str, zone: Option<&TimeZone>) -> Self {
         let unit = match format {
             "Unix" => NANOS_PER_SECOND,
@@ -50,7 +50,7 @@ impl Format {
         Format::Unix { unit, fraction: unit == NANOS_PER_SECOND }
     }
 
-    /// The time that `text` says; `now` decides the year where it says none.
+    /// Parses `text`. A missing year is inferred from `now`.
     pub(super) fn read(&self, text: &str, now: Timestamp) -> Option<Timestamp> {
         match self {
             Format::Unix { unit, fraction } => unix(text, *unit, *fraction),

@@ -3,21 +3,21 @@ use quick_cache::UnitWeighter;
 use quick_cache::unsync::Cache;
 use skald_model::Timestamp;
 
-/// Label sets whose last timestamp is known.
+/// Maximum label sets whose last timestamp is remembered.
 const KNOWN_MAX: u64 = 10_000;
-/// Those that room is made for at once: one source rarely has more.
+/// The initial capacity. One source rarely needs more.
 const KNOWN_FIRST: usize = 8;
 
 /// The last timestamp of each label set that a source had.
 #[derive(Debug, Default)]
 pub(super) struct LastTimes {
-    /// Of the entry before; most sources have one label set.
+    /// The previous entry's labels and timestamp. Most sources have only one label set.
     current: Option<(LabelSet, Timestamp)>,
-    /// Made when a second label set comes.
+    /// Allocated when a second label set appears.
     others: Option<Cache<LabelSet, Timestamp>>,
 }
 
-/// A new source knows nothing.
+/// A clone is for a new source, so it starts empty.
 impl Clone for LastTimes {
     fn clone(&self) -> Self {
         LastTimes::default()
@@ -25,7 +25,7 @@ impl Clone for LastTimes {
 }
 
 impl LastTimes {
-    /// The timestamp that was read; where none was, the last one of the label set and a nanosecond, if there is one.
+    /// Returns `read`, or else the label set's last timestamp plus one nanosecond, if it has one.
     pub(super) fn good_or_next(&mut self, labels: &LabelSet, read: Option<Timestamp>) -> Option<Timestamp> {
         self.switch_to(labels);
         match (read, &mut self.current) {
@@ -37,7 +37,7 @@ impl LastTimes {
         self.current.as_ref().map(|(_, last)| *last)
     }
 
-    /// Makes what is known of `labels` current, be it nothing.
+    /// Moves the state of `labels`, if any, into `current`.
     fn switch_to(&mut self, labels: &LabelSet) {
         let same = |(known, _): &(LabelSet, Timestamp)| known.is_same(labels) || known == labels;
         if self.current.as_ref().is_some_and(same) {

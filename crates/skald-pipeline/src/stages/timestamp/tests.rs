@@ -9,7 +9,7 @@ fn nanos(text: &str) -> i64 {
     reading.timestamp(0, &jiff::tz::TimeZone::UTC).expect("exists").as_nanosecond() as i64
 }
 
-/// What `format` in a place reads of `text` at noon of 2024-05-06, in UTC.
+/// Parses `text` with `format` in zone `place`, at noon UTC on 2024-05-06. `want` is in UTC.
 #[track_caller]
 fn check_format(format: &str, place: &str, text: &str, want: Option<&str>) {
     let read = Format::new(format, zone(place).as_ref()).read(text, Timestamp(nanos("2024-05-06 12:00:00 +0000")));
