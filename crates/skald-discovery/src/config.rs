@@ -1,6 +1,6 @@
-//! The blocks of a configuration file that say where targets come from, by Prometheus' names and defaults.
+//! Service discovery configuration, with Prometheus' names and defaults.
 //!
-//! Unknown keys are refused; a key without a value has its default. Secrets neither print nor serialize.
+//! Unknown keys are rejected, and a key without a value gets its default. Secrets are redacted when printed or serialized.
 
 mod http_client;
 mod kubernetes;
@@ -20,7 +20,7 @@ pub struct StaticConfig {
     /// `__address__` of each target; none means `localhost`.
     #[serde(deserialize_with = "null_as_default")]
     pub targets: Vec<String>,
-    /// Labels of all its targets. One without a value has an empty one.
+    /// Labels for all its targets. A missing value is empty.
     #[serde(deserialize_with = "texts")]
     pub labels: BTreeMap<String, String>,
 }
@@ -43,12 +43,12 @@ impl Default for FileSdConfig {
     }
 }
 
-/// For a key that may stand without a value.
+/// Deserializes null as the default value.
 pub(crate) fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(deserializer: D) -> Result<T, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// For a map that may stand without a value, and so may each of its names.
+/// Deserializes a string map in which the map itself or any value may be null.
 fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
     let written: BTreeMap<String, Option<String>> = null_as_default(deserializer)?;
     Ok(written.into_iter().map(|(name, text)| (name, text.unwrap_or_default())).collect())

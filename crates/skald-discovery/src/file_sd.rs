@@ -1,4 +1,4 @@
-//! Targets that stand in files which other programs write.
+//! Discovers targets from files that other programs write.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
@@ -19,11 +19,11 @@ use crate::{Discovery, DiscoveryStats, TargetGroup, Update};
 
 /// The label that names the file of a target.
 const FILE_PATH: &str = "__meta_filepath";
-/// How often files are looked at for a change of their size or time.
+/// How often files are checked for a new size or modification time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 /// Largest file that is read.
 const FILE_BYTES_MAX: u64 = 16 << 20;
-/// Most levels of such a file: a few times what a list of targets has.
+/// Maximum nesting depth: a few times that of a valid file.
 const DEPTH_MAX: usize = 16;
 /// Most files that one pattern may find.
 const FILES_MAX: usize = 10_000;
@@ -31,26 +31,25 @@ const FILES_MAX: usize = 10_000;
 /// Why patterns are refused.
 #[derive(Debug, thiserror::Error)]
 pub enum FilePatternError {
-    /// Only these can be read.
+    /// The file extension is not supported.
     #[error("'{0}' does not end in .json, .yml or .yaml")]
     Suffix(String),
     /// Its folder has wildcards.
     #[error("'{0}' has a wildcard before its last '/'")]
     Folder(String),
-    /// It is no pattern.
+    /// The glob is invalid.
     #[error("'{pattern}' is not a pattern")]
     Pattern {
         /// As written.
         pattern: String,
-        /// What is wrong.
         #[source]
         source: globset::Error,
     },
 }
 
-/// The targets of `file_sd_configs`: one group for each file, told again when the file changes, and told empty when it is gone.
+/// The targets of `file_sd_configs`. Each file is one group, sent again when the file changes and sent empty when it is deleted.
 ///
-/// A file that cannot be read or understood is counted and keeps the targets that it had.
+/// An unreadable or invalid file counts as a failure and keeps its previous targets.
 pub struct FileDiscovery {
     files: Arc<Files>,
     refresh: Duration,
@@ -75,13 +74,12 @@ struct Known {
     lists: Vec<StaticConfig>,
 }
 
-/// Where to look.
 struct Files {
     disk: Arc<dyn Disk>,
     patterns: Vec<(PathBuf, GlobMatcher)>,
 }
 
-/// What one look found: each file, and its lists if it had to be read.
+/// The result of a scan: each file, with its lists if it had to be read.
 type Look = BTreeMap<PathBuf, (Stamp, Option<Result<Vec<StaticConfig>, ReadError>>)>;
 
 #[derive(Debug, thiserror::Error)]
@@ -163,7 +161,7 @@ impl FileDiscovery {
                 Some(Err(error)) => {
                     self.stats.count_failure();
                     warn!(path = %path.display(), error = %error, "cannot read a file of targets, those that it had stay");
-                    // It is not read again before it changes, or all files are.
+                    // Do not read it again until it changes or the next full refresh.
                     let lists = self.known.remove(&path).map(|known| known.lists).unwrap_or_default();
                     self.known.insert(path, Known { stamp, lists });
                 }
@@ -201,7 +199,7 @@ impl Discovery for FileDiscovery {
 }
 
 impl Files {
-    /// Files that match, each once; those whose stamp is not that of `known` are read.
+    /// Lists each matching file once, and reads those whose stamp differs from `known`.
     fn look(&self, known: &HashMap<PathBuf, Stamp>) -> io::Result<Look> {
         let mut look = Look::new();
         for (folder, pattern) in &self.patterns {
@@ -280,7 +278,7 @@ mod tests {
         assert_eq!(subject.next().await, Update::Synced);
         write("b.yaml", "- labels: {env: y}\n");
         assert_eq!(group(&mut subject).await, ("b.yaml".to_owned(), vec!["localhost y".to_owned()]));
-        // Broken, it keeps what it had; right again, the change is told.
+        // A broken file keeps its targets. Once it is fixed, the change is reported.
         write("a.json", "[{");
         while subject.stats.failures() == 0 {
             subject.look().await;

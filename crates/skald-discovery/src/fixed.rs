@@ -8,7 +8,7 @@ use crate::config::StaticConfig;
 use crate::{Discovery, LabelSet, TargetGroup, Update};
 
 const ADDRESS: &str = "__address__";
-/// The one target of a list that names none: what it is for is in its labels.
+/// The placeholder target for a list that only has labels.
 const DEFAULT_TARGET: &str = "localhost";
 
 /// The groups of `static_configs`: one for each list, numbered from 0. A list without targets has the one target `localhost`.
@@ -17,7 +17,7 @@ pub fn static_targets(configs: &[StaticConfig]) -> Vec<TargetGroup> {
     configs.iter().enumerate().map(group).collect()
 }
 
-/// Labels of each target of one list. A list's own `__address__` gives way to the target.
+/// The labels of each target in a list. The target overrides the list's own `__address__`.
 pub(crate) fn targets(config: &StaticConfig) -> Vec<LabelSet> {
     let with_address = |target: &str| {
         let own = config.labels.iter().filter(|(name, _)| *name != ADDRESS).map(|(name, value)| (name.clone(), value.clone()));
@@ -29,7 +29,7 @@ pub(crate) fn targets(config: &StaticConfig) -> Vec<LabelSet> {
     config.targets.iter().map(|target| with_address(target)).collect()
 }
 
-/// [`static_targets`] as a [`Discovery`]: tells each group once, then that this was all, and is silent from then on.
+/// [`static_targets`] as a [`Discovery`]: sends each group once, then `Synced`, then nothing.
 pub struct StaticDiscovery {
     updates: VecDeque<Update>,
 }

@@ -1,10 +1,11 @@
 //! Targets from the objects of a Kubernetes cluster.
 //!
-//! A discovery watches the objects of its role, and those whose labels their targets carry, and tells one group for each object of the role
-//! (source `pod/namespace/name`) when its targets change. `objects` knows what is known and what it makes, `roles` turns one object into targets, and
-//! `watch` follows the API server: list, watch, resume where a watch broke off, list again where the server has forgotten that place.
+//! A discovery watches the objects of its role and the related objects that contribute labels. It sends one group per object of the role
+//! (source `pod/namespace/name`) whenever its targets change. `objects` holds the known objects and derives updates, `roles` turns one
+//! object into targets, and `watch` follows the API server: list, watch, resume an interrupted watch, and relist if the resource version
+//! has expired.
 //!
-//! Of each object only what labels are made of is kept. Nothing is told of an object before everything that it is joined with has been listed once.
+//! Only the fields needed for labels are kept. An object is not reported until every kind that it is joined with has been listed once.
 
 mod client;
 mod labels;
@@ -38,15 +39,15 @@ use object::{EndpointSlice, Endpoints, Ingress, Kind, Namespace, Node, Observed,
 use objects::{Change, Cluster, Scope};
 use watch::Ground;
 
-/// Objects of a page of a list.
+/// The page size of list requests.
 const PAGE: u32 = 100;
 
-/// What a discovery touches the world by.
+/// A discovery's external dependencies.
 #[derive(Clone)]
 pub struct KubernetesSeams {
-    /// Pauses between attempts.
+    /// For backoff.
     pub clock: Arc<dyn Clock>,
-    /// Spreads these pauses.
+    /// For jitter.
     pub random: Arc<dyn Random>,
     /// Files with tokens and certificates.
     pub disk: Arc<dyn Disk>,
@@ -60,12 +61,12 @@ pub struct KubernetesDiscovery {
 }
 
 impl KubernetesDiscovery {
-    /// Prepares to ask the API server; the first request is sent by [`Discovery::next`].
+    /// Sets up the client. The first request is sent by [`Discovery::next`].
     ///
-    /// Role `pod` sees the pods of node `hostname` alone, if that is not empty.
+    /// If `hostname` is not empty, role `pod` sees only the pods on that node.
     ///
     /// # Errors
-    /// [`KubernetesError`] when the configuration cannot be used or names files that cannot be read. A server that does not answer is no error here.
+    /// [`KubernetesError`] if the configuration is invalid or names unreadable files. An unreachable server is not an error here.
     pub async fn connect(
         config: &KubernetesSdConfig,
         hostname: &str,
@@ -111,7 +112,7 @@ fn kind_of(role: Role) -> Kind {
     }
 }
 
-/// Everything that is watched: the kinds that a role needs, each in the namespaces that are asked for.
+/// What to watch: the kinds that the role needs, in each configured namespace.
 fn scopes(config: &KubernetesSdConfig, own_namespace: &str) -> Vec<Scope> {
     let mut namespaces = config.namespaces.names.clone();
     if config.namespaces.own_namespace {
@@ -144,10 +145,10 @@ fn kinds(role: Role, attach: AttachMetadata) -> Vec<Kind> {
     kinds
 }
 
-/// Which objects of each kind are asked for.
+/// The selectors for each kind.
 struct Selectors<'a> {
     config: &'a KubernetesSdConfig,
-    /// The one node that matters.
+    /// Restricts discovery to this node.
     node: Option<&'a str>,
 }
 
@@ -169,7 +170,7 @@ impl Selectors<'_> {
         let mut config = watcher::Config { field_selector: (!fields.is_empty()).then(|| fields.join(",")), ..watcher::Config::default() };
         config.label_selector = selector.and_then(|selector| selector.label.clone()).filter(|text| !text.is_empty());
         match own {
-            // Few objects, for which the server has an index in its cache; a list by pages would go through all there are in its database.
+            // The server answers this from an index in its cache. A paginated list would scan its whole database.
             Some(_) => {
                 config.list_semantic = watcher::ListSemantic::Any;
                 config.page_size = None;
@@ -180,7 +181,7 @@ impl Selectors<'_> {
     }
 }
 
-/// Begins to watch.
+/// Starts a watch.
 fn follow(
     number: usize,
     scope: &Scope,

@@ -1,8 +1,8 @@
-//! Where targets come from: static lists, files, Kubernetes. Groups of labels come out; what they are for is the caller's.
+//! Service discovery from static lists, files and Kubernetes. It yields groups of label sets, which the caller interprets.
 //!
-//! Every source of targets is a [`Discovery`]: it yields [`Update`]s for ever, one [`TargetGroup`] for each thing it found (a list of the configuration, a file,
-//! an object of Kubernetes), and replaces a group by sending one of the same `source` again. Whatever fails behind it is logged, counted in
-//! [`DiscoveryStats`] and tried again; the groups that were sent stay as they are until something better is known.
+//! Every source of targets is a [`Discovery`]. It yields an endless sequence of [`Update`]s, with one [`TargetGroup`] per configured list,
+//! file or Kubernetes object. A group replaces the previous one with the same `source`. Failures are logged, counted in [`DiscoveryStats`]
+//! and retried; the groups already sent stay valid meanwhile.
 
 pub mod config;
 mod file_sd;

@@ -7,33 +7,32 @@ use async_trait::async_trait;
 /// Labels of one target: names and values, each name once.
 pub type LabelSet = Vec<(String, String)>;
 
-/// The targets that one thing stands for.
+/// The targets of one list, file or object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetGroup {
-    /// What the targets come from: a number of the configuration's lists, a file, an object (`pod/namespace/name`). Unique within its discovery.
+    /// A static list's index, a file or an object (`pod/namespace/name`). Unique within its discovery.
     pub source: String,
-    /// Labels of each target, those of the group among them. None: there is nothing (any more).
+    /// Each target's labels, including the group's. Empty if the source has no targets or was removed.
     pub targets: Vec<LabelSet>,
 }
 
-/// What a [`Discovery`] tells.
+/// An event from a [`Discovery`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Update {
-    /// Replaces the group of the same source. A group without targets takes it away.
+    /// Replaces the group with the same source. An empty group removes it.
     Group(TargetGroup),
-    /// All that was there at the start has been told. Comes once.
+    /// All initial targets have been sent. Occurs once.
     Synced,
 }
 
 /// A source of targets.
 #[async_trait]
 pub trait Discovery: Send {
-    /// Waits for the next update. It never ends and never fails: errors are logged, counted and followed by another attempt.
-    /// An update is not lost when the caller stops waiting.
+    /// Waits for the next update. Never ends or fails: errors are logged, counted and retried. Cancel safe.
     async fn next(&mut self) -> Update;
 }
 
-/// What a discovery counts, for the caller's metrics. Shared with it.
+/// Counters that a discovery shares with the caller for its metrics.
 #[derive(Debug, Default)]
 pub struct DiscoveryStats {
     updates: AtomicU64,
@@ -41,12 +40,12 @@ pub struct DiscoveryStats {
 }
 
 impl DiscoveryStats {
-    /// Groups told so far, those that took targets away among them.
+    /// Groups sent so far, including removals.
     pub fn updates(&self) -> u64 {
         self.updates.load(Ordering::Relaxed)
     }
 
-    /// Failed attempts to learn of targets: requests that failed, files that could not be read.
+    /// Failed requests and file reads.
     pub fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }

@@ -18,7 +18,7 @@ use skald_discovery::config::{AttachMetadata, KubernetesSdConfig, Role};
 use skald_discovery::{Discovery, DiscoveryStats, KubernetesDiscovery, KubernetesSeams, Update};
 use skald_runtime::{OsRandom, StdDisk, SystemClock};
 
-/// A discovery, and the groups that it told, by their sources.
+/// A discovery and the groups it has sent, by source.
 struct Subject {
     discovery: KubernetesDiscovery,
     stats: Arc<DiscoveryStats>,
@@ -26,7 +26,7 @@ struct Subject {
 }
 
 impl Subject {
-    /// Begins, and takes in what is there.
+    /// Starts a discovery and waits until it has synced.
     async fn synced(config: &KubernetesSdConfig) -> Self {
         let mut subject = Self::new(config).await;
         while !subject.take().await {}
@@ -44,7 +44,7 @@ impl Subject {
         Subject { discovery, stats, groups: BTreeMap::new() }
     }
 
-    /// Takes in one update; whether it was `Synced`.
+    /// Applies one update and returns whether it was `Synced`.
     async fn take(&mut self) -> bool {
         match tokio::time::timeout(Duration::from_secs(60), self.discovery.next()).await.expect("an update within a minute") {
             Update::Synced => return true,
@@ -67,7 +67,7 @@ impl Subject {
         self.groups.keys().map(String::as_str).collect()
     }
 
-    /// The label of the group's target of that number; without the prefix, unless there is one of exactly this name.
+    /// A label of one of a group's targets. Tries `name` as is, then with the prefix.
     fn label(&self, source: &str, target: usize, name: &str) -> &str {
         let labels = &self.groups[source][target];
         labels.get(name).or_else(|| labels.get(&format!("__meta_kubernetes_{name}"))).map_or("", String::as_str)
@@ -217,7 +217,7 @@ async fn credentials_are_taken_from_wherever_they_are(server: &ApiServer) {
         let subject = Subject::synced(&config).await;
         assert_eq!((subject.sources(), subject.stats.failures()), (vec!["pod/shop/web"], 0));
     }
-    // A token that the server does not know (any more) is read again before each attempt.
+    // A rejected token is read again before each attempt.
     server.write_token("unknown");
     let mut subject = Subject::new(&server.by_token(Role::Pod)).await;
     let stats = subject.stats.clone();
@@ -244,7 +244,7 @@ async fn pods_come_and_go(server: &mut ApiServer) {
     pods.delete("second", &DeleteParams::default().grace_period(0)).await.expect("the server takes it");
     subject.until(|subject| !subject.groups.contains_key("pod/shop/second")).await;
 
-    // While the server is away what is known stays; then everything that happened is told.
+    // Targets are kept while the server is down, and all changes are reported afterwards.
     let updates = subject.stats.updates();
     server.stop();
     let stats = subject.stats.clone();
@@ -259,7 +259,7 @@ async fn pods_come_and_go(server: &mut ApiServer) {
     futures::join!(away, subject.until(|subject| subject.groups.contains_key("pod/shop/third")));
     assert_eq!(subject.sources(), ["pod/shop/third", "pod/shop/web"]);
 
-    // What is gone when it comes back is told as well, by a new list or by the watch.
+    // Deletions are also reported after the restart, by a relist or by the watch.
     pods.delete("third", &DeleteParams::default().grace_period(0)).await.expect("the server takes it");
     server.stop();
     let away = async {

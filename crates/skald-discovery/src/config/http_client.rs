@@ -1,4 +1,4 @@
-//! The keys that say how a server is spoken to.
+//! HTTP client settings.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,13 +8,12 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::null_as_default;
 
-/// Text that neither prints nor serializes: both show `<secret>`.
+/// A string that prints and serializes as `<secret>`.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Keeps `text` from being shown.
     pub fn new(text: impl Into<String>) -> Self {
         Secret(text.into())
     }
@@ -49,20 +48,20 @@ pub struct BasicAuth {
     pub password_file: Option<PathBuf>,
 }
 
-/// `authorization`: what the header of that name says.
+/// `authorization`: the content of the `Authorization` header.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authorization {
     /// The scheme; none means `Bearer`.
     #[serde(rename = "type")]
     pub scheme: Option<String>,
-    /// What stands behind the scheme.
+    /// The credentials after the scheme.
     pub credentials: Option<Secret>,
-    /// File that holds what stands behind the scheme.
+    /// File that holds the credentials.
     pub credentials_file: Option<PathBuf>,
 }
 
-/// `oauth2`: a token is asked for with a client's credentials.
+/// `oauth2`: the client credentials grant.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Oauth2 {
@@ -71,7 +70,7 @@ pub struct Oauth2 {
     pub client_secret: Option<Secret>,
     /// File that holds its secret.
     pub client_secret_file: Option<PathBuf>,
-    /// Where tokens are asked for.
+    /// The token endpoint.
     #[serde(deserialize_with = "null_as_default")]
     pub token_url: String,
     /// Scopes to ask for.
@@ -80,11 +79,11 @@ pub struct Oauth2 {
     /// More parameters of the request.
     #[serde(deserialize_with = "null_as_default")]
     pub endpoint_params: BTreeMap<String, String>,
-    /// TLS towards the server of tokens.
+    /// TLS settings for the token endpoint.
     pub tls_config: Option<TlsConfig>,
-    /// Proxy towards the server of tokens.
+    /// Proxy for the token endpoint.
     pub proxy_url: Option<String>,
-    /// Hosts that are asked without the proxy.
+    /// Hosts that bypass the proxy.
     pub no_proxy: Option<String>,
     /// Take the proxy from the environment.
     #[serde(deserialize_with = "null_as_default")]
@@ -98,13 +97,13 @@ pub struct Oauth2 {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsConfig {
-    /// Certificates (PEM) that the server's must lead to; none means those of the system.
+    /// CA certificates (PEM) to verify the server with. Default: the system's.
     pub ca: Option<String>,
     /// File that holds them.
     pub ca_file: Option<PathBuf>,
-    /// Our own certificate (PEM).
+    /// The client certificate (PEM).
     pub cert: Option<String>,
-    /// File that holds our own certificate.
+    /// File that holds the client certificate.
     pub cert_file: Option<PathBuf>,
     /// Its key (PEM).
     pub key: Option<Secret>,
@@ -112,28 +111,22 @@ pub struct TlsConfig {
     pub key_file: Option<PathBuf>,
     /// Name that the server's certificate must be for, instead of the one in the URL.
     pub server_name: Option<String>,
-    /// Take any certificate.
+    /// Accept any certificate.
     #[serde(deserialize_with = "null_as_default")]
     pub insecure_skip_verify: bool,
-    /// Oldest version of TLS to speak.
     pub min_version: Option<TlsVersion>,
-    /// Newest version of TLS to speak.
     pub max_version: Option<TlsVersion>,
 }
 
-/// A version of TLS. Ours speaks 1.2 and 1.3; the older ones stand for "no limit" below, and for a contradiction above.
+/// A TLS version. Only 1.2 and 1.3 are supported: an older minimum has no effect, and an older maximum is an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TlsVersion {
-    /// 1.0
     #[serde(rename = "TLS10")]
     Tls10,
-    /// 1.1
     #[serde(rename = "TLS11")]
     Tls11,
-    /// 1.2
     #[serde(rename = "TLS12")]
     Tls12,
-    /// 1.3
     #[serde(rename = "TLS13")]
     Tls13,
 }

@@ -13,27 +13,26 @@ use super::{Authorization, BasicAuth, HeaderValues, Oauth2, Secret, TlsConfig, T
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KubernetesSdConfig {
-    /// What becomes a target.
+    /// The kind of object that becomes a target.
     pub role: Role,
     /// URL of the API server; none means the one of the cluster that this process runs in.
     #[serde(default)]
     pub api_server: Option<String>,
-    /// A kubeconfig file that says where the server is and how to speak to it.
+    /// A kubeconfig file with the server's address and connection settings.
     #[serde(default)]
     pub kubeconfig_file: Option<PathBuf>,
-    /// Namespaces to look into; none means all.
+    /// Namespaces to watch. Default: all.
     #[serde(default, deserialize_with = "null_as_default")]
     pub namespaces: Namespaces,
-    /// Which objects of a kind are looked at, one for each kind.
+    /// Filters for objects, at most one per kind.
     #[serde(default, deserialize_with = "null_as_default")]
     pub selectors: Vec<Selector>,
-    /// Labels of further objects that targets shall carry.
+    /// Related objects whose labels are added to targets.
     #[serde(default, deserialize_with = "null_as_default")]
     pub attach_metadata: AttachMetadata,
-    /// User and password.
     #[serde(default)]
     pub basic_auth: Option<BasicAuth>,
-    /// The header Authorization.
+    /// The `Authorization` header.
     #[serde(default)]
     pub authorization: Option<Authorization>,
     /// Older spelling of `authorization.credentials`.
@@ -42,36 +41,36 @@ pub struct KubernetesSdConfig {
     /// Older spelling of `authorization.credentials_file`.
     #[serde(default)]
     pub bearer_token_file: Option<PathBuf>,
-    /// Refused: the API server is not asked with such tokens.
+    /// Rejected: OAuth 2.0 is not supported for the API server.
     #[serde(default)]
     pub oauth2: Option<Oauth2>,
-    /// TLS towards the API server.
+    /// TLS settings for the API server.
     #[serde(default)]
     pub tls_config: Option<TlsConfig>,
-    /// Refused: the API server is asked directly.
+    /// Rejected: proxies are not supported for the API server.
     #[serde(default)]
     pub proxy_url: Option<String>,
-    /// Without a proxy this means nothing.
+    /// Ignored, because there is no proxy.
     #[serde(default)]
     pub no_proxy: Option<String>,
-    /// Refused when true, as `proxy_url`.
+    /// Rejected if true, like `proxy_url`.
     #[serde(default, deserialize_with = "null_as_default")]
     pub proxy_from_environment: bool,
-    /// Without a proxy this means nothing.
+    /// Ignored, because there is no proxy.
     #[serde(default, deserialize_with = "null_as_default")]
     pub proxy_connect_header: BTreeMap<String, Vec<Secret>>,
-    /// Taken and without effect: the API server does not redirect.
+    /// Ignored: the API server does not redirect.
     #[serde(default)]
     pub follow_redirects: Option<bool>,
-    /// Taken and without effect: HTTP/1.1 is spoken.
+    /// Ignored: we always use HTTP/1.1.
     #[serde(default)]
     pub enable_http2: Option<bool>,
-    /// More headers of each request.
+    /// Extra headers for every request.
     #[serde(default, deserialize_with = "null_as_default")]
     pub http_headers: BTreeMap<String, HeaderValues>,
 }
 
-/// What becomes a target.
+/// The kind of object that becomes a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -102,7 +101,7 @@ impl Role {
         }
     }
 
-    /// Kinds of objects that this role looks at, and selectors may therefore name.
+    /// The object kinds that this role watches, and that selectors may therefore name.
     fn looks_at(self) -> &'static [Role] {
         match self {
             Self::Pod => &[Self::Pod, Self::Node],
@@ -121,33 +120,32 @@ impl fmt::Display for Role {
     }
 }
 
-/// Namespaces to look into.
+/// Namespaces to watch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Namespaces {
-    /// Their names; none means all, unless the own one is asked for.
+    /// Empty means all, unless `own_namespace` is set.
     #[serde(deserialize_with = "null_as_default")]
     pub names: Vec<String>,
-    /// Add the namespace that this process runs in; inside a cluster alone.
+    /// Adds the namespace that this process runs in. Only works inside a cluster.
     #[serde(deserialize_with = "null_as_default")]
     pub own_namespace: bool,
 }
 
-/// Which objects of one kind are looked at. Both texts are in the API server's syntax.
+/// Filters the objects of one kind, in the API server's selector syntax.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Selector {
-    /// The kind.
     pub role: Role,
-    /// By labels.
+    /// A label selector.
     #[serde(default)]
     pub label: Option<String>,
-    /// By fields.
+    /// A field selector.
     #[serde(default)]
     pub field: Option<String>,
 }
 
-/// Labels of further objects that targets shall carry.
+/// Related objects whose labels are added to targets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AttachMetadata {
@@ -157,13 +155,13 @@ pub struct AttachMetadata {
     /// Those of the namespace (all roles but node).
     #[serde(deserialize_with = "null_as_default")]
     pub namespace: bool,
-    /// The deployment behind a pod's replica set, by the names that deployments give.
+    /// The deployment that owns a pod's replica set, derived from the replica set's name.
     #[serde(deserialize_with = "null_as_default")]
     pub deployment: bool,
-    /// The job behind a pod.
+    /// The job that owns a pod.
     #[serde(deserialize_with = "null_as_default")]
     pub job: bool,
-    /// The cron job behind a pod's job, by the names that cron jobs give.
+    /// The cron job that owns a pod's job, derived from the job's name.
     #[serde(deserialize_with = "null_as_default")]
     pub cronjob: bool,
 }
@@ -200,7 +198,6 @@ pub enum InvalidKubernetesSd {
 }
 
 impl InvalidKubernetesSd {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::TwoServers
@@ -221,7 +218,7 @@ impl InvalidKubernetesSd {
 }
 
 impl KubernetesSdConfig {
-    /// A configuration of `role` with the default of everything else: the cluster that this process runs in.
+    /// The default, in-cluster configuration for `role`.
     pub fn new(role: Role) -> Self {
         KubernetesSdConfig {
             role,
@@ -246,7 +243,7 @@ impl KubernetesSdConfig {
         }
     }
 
-    /// Everything that is wrong with it, as far as its own text says.
+    /// All problems that can be found without reading files.
     pub fn problems(&self) -> Vec<InvalidKubernetesSd> {
         let mut problems = Vec::new();
         self.check_server(&mut problems);
@@ -265,7 +262,7 @@ impl KubernetesSdConfig {
         problems
     }
 
-    /// Keys that say how a server is spoken to, as far as they stand in the configuration.
+    /// The HTTP client keys that are set.
     fn client_keys(&self) -> impl Iterator<Item = &'static str> + use<> {
         [
             ("basic_auth", self.basic_auth.is_some()),
@@ -308,7 +305,7 @@ impl KubernetesSdConfig {
             ("authorization.credentials", authorization.is_some_and(|value| value.credentials.is_some())),
             ("authorization.credentials_file", authorization.is_some_and(|value| value.credentials_file.is_some())),
         ];
-        // The first four exclude one another, and so does each pair of what follows.
+        // The first four are mutually exclusive, and so is each following pair.
         for group in [&ways[..4], &ways[4..6], &ways[6..8], &ways[8..]] {
             let used: Vec<&'static str> = group.iter().filter(|(_, used)| *used).map(|(key, _)| *key).collect();
             if let [first, second, ..] = used[..] {

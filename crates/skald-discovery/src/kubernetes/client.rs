@@ -1,4 +1,4 @@
-//! How the API server is found and spoken to.
+//! Builds the client for the API server.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use skald_model::seam::{Clock, Disk};
 use super::request::{Credentials, Gate, Headers, Text};
 use crate::config::{InvalidKubernetesSd, KubernetesSdConfig, TlsConfig};
 
-/// A connection that says nothing for this long is dead; watches end after five minutes at the latest.
+/// A connection that is silent for this long is dead, because watches end within five minutes.
 const READ_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(310);
 
-/// Why Kubernetes cannot be asked for targets.
+/// Why Kubernetes discovery cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum KubernetesError {
     #[error("{}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
@@ -49,7 +49,6 @@ pub enum KubernetesError {
 }
 
 impl KubernetesError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Invalid { .. }
@@ -64,7 +63,7 @@ impl KubernetesError {
     }
 }
 
-/// A client of the API server, and the namespace that is ours there.
+/// An API server client and our own namespace.
 pub(super) struct Connection {
     pub(super) client: Client,
     pub(super) own_namespace: String,
@@ -83,7 +82,7 @@ pub(super) async fn connect(
     let (mut server, credentials) = server(config, &*disk).await?;
     server.read_timeout = Some(READ_TIMEOUT);
     server.reset_reader_on_write = true;
-    // Failures are counted, told, and followed by a pause here.
+    // We count, log and retry failures ourselves.
     server.default_retry = false;
 
     let own_namespace = server.default_namespace.clone();
@@ -94,12 +93,12 @@ pub(super) async fn connect(
     Ok(Connection { client, own_namespace })
 }
 
-/// Where the server is, how TLS is done, and who we are.
+/// The server's address and TLS settings, and our credentials.
 async fn server(config: &KubernetesSdConfig, disk: &dyn Disk) -> Result<(Config, Credentials), KubernetesError> {
     if let Some(path) = &config.kubeconfig_file {
         let failed = |source| KubernetesError::Kubeconfig { path: path.clone(), source };
         let kubeconfig = Kubeconfig::read_from(path).map_err(failed)?;
-        // Who we are says the file, and kube does what it says.
+        // kube applies the credentials from the file.
         return Ok((Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.map_err(failed)?, Credentials::None));
     }
     let Some(url) = &config.api_server else {

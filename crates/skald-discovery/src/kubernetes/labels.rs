@@ -8,7 +8,7 @@ use crate::LabelSet;
 
 const PREFIX: &str = "__meta_kubernetes_";
 
-/// Labels of a target in the making. Of two values for one name the later stays.
+/// A builder for a target's labels. The last value set for a name wins.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Labels(BTreeMap<String, String>);
 
@@ -36,7 +36,7 @@ impl Labels {
         self.plain("__address__", address);
     }
 
-    /// Sets `<kind>_label_<name>` and `<kind>_annotation_<name>` with their twins that say that they are there.
+    /// Sets `<kind>_label_<name>` and `<kind>_annotation_<name>`, and their `present` counterparts.
     pub(super) fn metadata(&mut self, kind: &str, metadata: &ObjectMeta) {
         for (what, values) in [("label", &metadata.labels), ("annotation", &metadata.annotations)] {
             for (name, value) in values.iter().flatten() {
@@ -47,7 +47,7 @@ impl Labels {
         }
     }
 
-    /// All of `other`, over what is there.
+    /// Adds `other`, overwriting existing names.
     pub(super) fn extend(&mut self, other: &Labels) {
         self.0.extend(other.0.iter().map(|(name, value)| (name.clone(), value.clone())));
     }
@@ -58,7 +58,7 @@ impl Labels {
     }
 }
 
-/// `name` as a part of a label's name: what may not stand in one becomes `_`.
+/// Replaces characters that are invalid in a label name with `_`.
 pub(super) fn sanitized(name: &str) -> String {
     name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect()
 }

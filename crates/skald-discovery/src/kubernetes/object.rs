@@ -1,4 +1,4 @@
-//! The parts of Kubernetes' objects that labels are made of. Everything else of an object is skipped as it is read.
+//! The fields of Kubernetes objects that labels need. All others are skipped during deserialization.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// What the source of a group begins with.
+    /// The prefix of a group's source.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Node => "node",
@@ -41,7 +41,7 @@ impl Kind {
     }
 }
 
-/// Which object. Ordered by kind, then namespace (empty for kinds without), then name.
+/// Identifies an object. Ordered by kind, namespace (empty for cluster-scoped kinds) and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     pub(super) kind: Kind,
@@ -77,7 +77,6 @@ pub(super) trait Observed:
     }
 }
 
-/// Any of them.
 #[derive(Debug, Clone)]
 pub(super) enum Object {
     Node(Node),
@@ -89,7 +88,7 @@ pub(super) enum Object {
     Ingress(Ingress),
 }
 
-/// Gives a struct the derives, the metadata and the place in the API that make it a kind.
+/// Defines the struct for a kind, with its derives, metadata and API path.
 macro_rules! kind {
     ($name:ident in $group:literal $plural:literal $scope:ident { $($field:ident: $type:ty),* $(,)? }) => {
         #[derive(Debug, Clone, Default, Deserialize)]
@@ -134,7 +133,7 @@ macro_rules! kind {
     };
 }
 
-/// Gives a part of a kind its derives; a key without a value has its default.
+/// Defines nested structs. A null field gets its default.
 macro_rules! part {
     ($($name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty),* $(,)? })*) => {$(
         #[derive(Debug, Clone, Default, Deserialize)]
@@ -214,7 +213,7 @@ part! {
     IngressPath { path: String }
 }
 
-/// Protocol of a port: what says nothing is TCP.
+/// A port's protocol. Default: TCP.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Protocol(pub(super) String);
@@ -225,7 +224,7 @@ impl Default for Protocol {
     }
 }
 
-/// Metadata without what nobody asks for; the record of who changed which field is often larger than the rest of the object.
+/// Deserializes only the metadata we use. `managedFields` is often larger than the rest of the object.
 fn slim_metadata<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
     #[derive(Default, Deserialize)]
     #[serde(default, rename_all = "camelCase")]

@@ -1,4 +1,4 @@
-//! What is known of the cluster, and which targets this makes. Pure: changes go in, updates come out.
+//! The known cluster objects and the targets derived from them. Pure: changes go in, updates come out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -30,38 +30,38 @@ impl FromIterator<(Key, Object)> for Objects {
     }
 }
 
-/// What a watch looks at: all objects of a kind, or those of one namespace. (For the kind `Namespace`: the one of that name.)
+/// The scope of a watch: all objects of a kind, or those in one namespace. For the kind `Namespace`, that is the namespace itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Scope {
     pub(super) kind: Kind,
     pub(super) namespace: Option<String>,
 }
 
-/// What a watch tells.
+/// An event from a watch.
 #[derive(Debug)]
 pub(super) enum Change {
-    /// A new list begins. What was known stays until it ends.
+    /// A new list starts. Known objects are kept until it ends.
     ListBegins,
     /// An object of the list.
     Listed(Key, Object),
-    /// The list ends: what was not in it is gone.
+    /// The list ends. Objects that were not in it are removed.
     ListEnds,
     /// There is a new object, or a new version of one.
     Set(Key, Object),
-    /// An object is gone.
+    /// An object was deleted.
     Gone(Key),
 }
 
-/// The state of a discovery: objects, and what has been told of them.
+/// A discovery's objects and what has been reported about them.
 #[derive(Debug)]
 pub(super) struct Cluster {
     role: Kind,
     attach: AttachMetadata,
     objects: Objects,
     watches: Vec<Watch>,
-    /// Objects of the role whose targets may differ from what was told.
+    /// Objects of the role whose targets may have changed since the last report.
     dirty: BTreeSet<Key>,
-    /// Digest of the group that was last told of each object that has targets.
+    /// The digest of the last group reported for each object that has targets.
     told: BTreeMap<Key, u64>,
     told_synced: bool,
 }
@@ -71,7 +71,7 @@ struct Watch {
     scope: Scope,
     /// Its first list has ended.
     complete: bool,
-    /// What the list that is under way has held so far.
+    /// The objects seen so far in the current list.
     listed: BTreeSet<Key>,
 }
 
@@ -80,14 +80,14 @@ impl Watch {
         Watch { scope, complete: false, listed: BTreeSet::new() }
     }
 
-    /// The namespace whose objects it tells of alone.
+    /// The namespace that this watch is limited to, if any.
     fn namespace(&self) -> Option<&str> {
         self.scope.namespace.as_deref()
     }
 }
 
 impl Cluster {
-    /// Nothing is known yet. Changes are told by the place of their watch in `scopes`.
+    /// Starts empty. Watches are identified by their index in `scopes`.
     pub(super) fn new(role: Kind, attach: AttachMetadata, scopes: impl IntoIterator<Item = Scope>) -> Self {
         Cluster {
             role,
@@ -100,7 +100,7 @@ impl Cluster {
         }
     }
 
-    /// Takes in what a watch told.
+    /// Applies an event from a watch.
     pub(super) fn apply(&mut self, watch: usize, change: Change) {
         match change {
             Change::ListBegins => self.watches[watch].listed.clear(),
@@ -114,7 +114,7 @@ impl Cluster {
         }
     }
 
-    /// The next thing to tell, if there is any.
+    /// The next pending update, if any.
     pub(super) fn next_update(&mut self) -> Option<Update> {
         while let Some(key) = self.dirty.pop_first() {
             let view = View { objects: &self.objects, attach: self.attach };
@@ -162,7 +162,7 @@ impl Cluster {
         }
     }
 
-    /// Notes whose targets may change with the object of `key`.
+    /// Marks as dirty the objects whose targets may depend on `key`.
     fn touch(&mut self, key: Key) {
         if key.kind == self.role {
             if self.ready(&key.namespace) {
@@ -186,7 +186,8 @@ impl Cluster {
         self.dirty.extend(ready);
     }
 
-    /// Whether all that objects of this namespace are joined with is known. Until then nothing is told of them: a target that lacks labels is another target.
+    /// Whether every kind that this namespace's objects are joined with has been listed. They are not reported before that, because a
+    /// target with missing labels would count as a different target.
     fn ready(&self, namespace: &str) -> bool {
         let joined = self.watches.iter().filter(|watch| watch.scope.kind != self.role);
         joined.filter(|watch| watch.namespace().is_none_or(|own| own == namespace)).all(|watch| watch.complete)

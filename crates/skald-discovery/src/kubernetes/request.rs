@@ -1,4 +1,4 @@
-//! What each request to the API server carries, and how many there are.
+//! Headers and rate limiting for requests to the API server.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,12 +18,12 @@ use tower::{BoxError, Service};
 
 use crate::config::{HeaderValues, KubernetesSdConfig, Secret};
 
-/// On average there is no more than one request in this time, whatever the server does.
+/// Minimum average interval between requests, whatever the server does.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// So much of that time may be saved up for requests that come together.
+/// Unused time that can be saved up for a burst.
 const SAVED: Duration = Duration::from_secs(6);
 
-/// Text of the configuration, or of a file that is read for each request, so that it may change.
+/// An inline value, or a file that is read for each request so that it can be rotated.
 #[derive(Debug, Clone)]
 pub(super) enum Text {
     Here(Secret),
@@ -57,14 +57,13 @@ pub(super) struct UnreadSecret {
     source: std::io::Error,
 }
 
-/// A header holds what may not stand in one.
+/// A header value contains invalid characters.
 #[derive(Debug, thiserror::Error)]
 #[error("the value of header {name} has characters that it may not have")]
 struct WrongHeader {
     name: HeaderName,
 }
 
-/// Who we are.
 #[derive(Debug, Clone)]
 pub(super) enum Credentials {
     None,
@@ -77,7 +76,7 @@ impl Credentials {
         Credentials::Scheme { scheme: "Bearer".to_owned(), credentials: token }
     }
 
-    /// Of a configuration without problems.
+    /// `config` must be valid.
     pub(super) fn of(config: &KubernetesSdConfig) -> Self {
         if let Some(basic) = &config.basic_auth {
             let user =
@@ -113,7 +112,7 @@ pub(super) struct Headers {
 }
 
 impl Headers {
-    /// The error is the name that cannot be that of a header.
+    /// Fails with the first invalid header name.
     pub(super) fn new(credentials: Credentials, others: &BTreeMap<String, HeaderValues>, disk: Arc<dyn Disk>) -> Result<Self, String> {
         let mut texts = Vec::new();
         for (name, values) in others {
@@ -143,12 +142,12 @@ impl Headers {
     }
 }
 
-/// Lets requests through one by one, with their headers: a server whose answers end at once is not asked without end.
+/// Adds the headers and limits the request rate, so that a server that closes watches immediately is not flooded.
 pub(super) struct Gate<S> {
     inner: S,
     headers: Arc<Headers>,
     clock: Arc<dyn Clock>,
-    /// When the requests so far would have been through at one in each interval.
+    /// When all requests so far would have been sent, at one per interval.
     through: Duration,
     waiting: Option<BoxFuture<'static, ()>>,
 }

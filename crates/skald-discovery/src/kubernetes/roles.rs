@@ -16,14 +16,14 @@ use super::objects::Objects;
 use crate::LabelSet;
 use crate::config::AttachMetadata;
 
-/// What a role sees beside the object itself.
+/// The related objects available to a role.
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) objects: &'a Objects,
     pub(super) attach: AttachMetadata,
 }
 
-/// Targets that `object` stands for. Namespaces are no targets.
+/// The targets of `object`. A namespace has none.
 pub(super) fn targets(object: &Object, view: View<'_>) -> Vec<LabelSet> {
     let targets = match object {
         Object::Node(node) => node::targets(node),
@@ -40,7 +40,7 @@ pub(super) fn targets(object: &Object, view: View<'_>) -> Vec<LabelSet> {
 /// Whether the targets of `object` may change with the object of `other`, which is of another kind.
 pub(super) fn depends(object: &Object, other: &Key) -> bool {
     match (object, other.kind) {
-        // The caller offers objects of this namespace alone.
+        // The caller only passes objects in this namespace.
         (_, Kind::Namespace) => true,
         (Object::Pod(pod), Kind::Node) => pod.spec.node_name == other.name,
         (Object::Endpoints(endpoints), Kind::Service) => endpoints.metadata.name.as_deref() == Some(&other.name),
@@ -71,7 +71,7 @@ fn node_of<'a>(target: Option<&'a TargetRef>, node_name: &'a str) -> Option<&'a 
 }
 
 impl<'a> View<'a> {
-    /// `__meta_kubernetes_namespace`, and the labels of that namespace where they are asked for.
+    /// `__meta_kubernetes_namespace`, plus the namespace's labels if configured.
     fn namespace_labels(self, namespace: Option<&str>) -> Labels {
         let mut labels = Labels::default();
         let namespace = namespace.unwrap_or_default();
@@ -84,7 +84,7 @@ impl<'a> View<'a> {
         labels
     }
 
-    /// Labels of the node of that name, where they are asked for.
+    /// The node's labels, if configured.
     fn node_labels(self, name: Option<&str>) -> Labels {
         match name.filter(|_| self.attach.node).and_then(|name| self.objects.get(&Key::new(Kind::Node, "", name))) {
             Some(Object::Node(node)) => node::labels(node),

@@ -1,4 +1,4 @@
-//! An API server for tests: answers with what it was told to, in order, and notes what it was asked.
+//! A test API server that returns scripted responses in order and records the requests.
 #![allow(clippy::disallowed_methods, reason = "a server of tests has real sockets and times")]
 
 use std::collections::{HashMap, VecDeque};
@@ -20,7 +20,7 @@ use std::sync::Mutex;
 
 /// An answer to one request.
 pub(super) enum Answer {
-    /// A body at once.
+    /// A complete JSON body.
     Json(StatusCode, Value),
     /// Lines of a watch, which stays open.
     Open(Vec<Value>),
@@ -28,7 +28,7 @@ pub(super) enum Answer {
     Closed(Vec<Value>),
     /// Lines of a watch, half a line more, and then the connection breaks.
     Broken(Vec<Value>, &'static str),
-    /// None.
+    /// No response.
     Silence,
 }
 
@@ -39,7 +39,7 @@ pub(super) fn list(version: &str, next_page: &str, items: impl IntoIterator<Item
     Answer::Json(StatusCode::OK, body)
 }
 
-/// The body of a refusal.
+/// An error body.
 pub(super) fn status(code: u16) -> Value {
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": "refused", "reason": "Refused", "code": code})
 }
@@ -53,7 +53,7 @@ pub(super) fn event(kind: &str, object: Value) -> Value {
     json!({"type": kind, "object": object})
 }
 
-/// What was asked: method, path and query with the parameters that matter here.
+/// A recorded request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Asked {
     pub(super) path: String,
@@ -75,7 +75,7 @@ struct Script {
     /// By path, and whether it is a watch.
     answers: HashMap<(String, bool), VecDeque<Answer>>,
     asked: Vec<Asked>,
-    /// The token that is asked for, if any.
+    /// The required token, if any.
     token: Option<String>,
 }
 
@@ -109,12 +109,12 @@ impl TestServer {
         self.script.lock().unwrap().answers.entry((path.to_owned(), true)).or_default().extend(answers);
     }
 
-    /// Everybody must show this token from now on.
+    /// Requires this token from now on.
     pub(super) fn require_token(&self, token: &str) {
         self.script.lock().unwrap().token = Some(token.to_owned());
     }
 
-    /// Everything that was asked so far.
+    /// All requests so far.
     pub(super) fn asked(&self) -> Vec<Asked> {
         self.script.lock().unwrap().asked.clone()
     }

@@ -1,4 +1,4 @@
-//! A watch that never ends: lists, follows, and begins again where it broke off.
+//! An endless watch: lists, watches, and resumes after interruptions.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,15 +15,15 @@ use super::object::Observed;
 use super::objects::Change;
 use crate::DiscoveryStats;
 
-/// Pause after the first failure; each further one doubles it.
+/// Initial backoff; it doubles with each failure.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// Longest pause.
+/// Maximum backoff.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A failure after this long is a first one.
+/// The backoff resets after this long without a failure.
 const QUIET: Duration = Duration::from_secs(120);
 /// How long a list, or a page of it, may take.
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);
-/// After so many refusals in a row by the server itself, resuming is given up for a new list.
+/// Consecutive error responses after which we relist instead of resuming.
 const REFUSALS_MAX: u32 = 5;
 
 /// What watches share with their discovery.
@@ -34,7 +34,7 @@ pub(super) struct Ground {
     pub(super) stats: Arc<DiscoveryStats>,
 }
 
-/// Changes of what `api` shows under `config`, each with the number `watch`.
+/// Streams the changes of `api` under `config`, tagged with `watch`.
 pub(super) fn changes<K: Observed>(
     watch: usize,
     api: Api<K>,
@@ -101,7 +101,7 @@ impl<K: Observed> Watch<K> {
         }
     }
 
-    /// Counts and tells a failure, and waits before the next attempt.
+    /// Counts and logs a failure, then backs off.
     async fn fail(&mut self, failure: Failure) {
         let attempt = self.failures.count(self.ground.clock.monotonic(), failure.is_refusal());
         self.ground.stats.count_failure();
@@ -120,15 +120,15 @@ impl<K: Observed> Watch<K> {
 #[derive(Default)]
 struct Failures {
     attempts: u32,
-    /// Those of them that the server itself answered with.
+    /// How many of them were error responses from the server.
     refusals: u32,
     last: Option<Duration>,
-    /// Something failed and nothing has come since.
+    /// No event has arrived since the last failure.
     broken: bool,
 }
 
 impl Failures {
-    /// Counts one more and says how many there are.
+    /// Records a failure and returns the attempt number.
     fn count(&mut self, now: Duration, is_refusal: bool) -> u32 {
         if self.last.is_some_and(|last| now.saturating_sub(last) > QUIET) {
             self.attempts = 0;
@@ -141,15 +141,15 @@ impl Failures {
         self.attempts
     }
 
-    /// Something came. Whether that ends a time of failures. (Their number stays until there were none for a while: a server that
-    /// lists and then refuses is not to be asked without pause.)
+    /// Records a success and returns whether it ended an outage. The attempt count only resets after a quiet period, so that we still back
+    /// off from a server that serves lists but rejects watches.
     fn end(&mut self) -> bool {
         self.refusals = 0;
         std::mem::take(&mut self.broken)
     }
 }
 
-/// Doubled with each attempt up to the longest, then between half of that and all of it.
+/// Capped exponential backoff, with jitter between 50% and 100%.
 fn pause(attempt: u32, random: u64) -> Duration {
     let longest = PAUSE_MIN.saturating_mul(1 << attempt.saturating_sub(1).min(16)).min(PAUSE_MAX);
     longest / 2 + Duration::from_nanos(random % (longest.as_nanos() as u64 / 2))
@@ -167,12 +167,12 @@ enum Failure {
 }
 
 impl Failure {
-    /// Whether the server itself said no, rather than the way to it.
+    /// Whether this is an error response rather than a transport failure.
     fn is_refusal(&self) -> bool {
         self.status().is_some()
     }
 
-    /// Whether nothing can be resumed: the place that it would go on from is forgotten, or there is nothing to poll.
+    /// Whether resuming is impossible, because the resource version has expired or the stream is unusable.
     fn needs_new_list(&self) -> bool {
         match self {
             Self::Watch(_) => self.status() == Some(410),
@@ -194,7 +194,7 @@ impl Failure {
     }
 }
 
-/// The message with those of its causes, where they add something.
+/// The error message and its causes, without repetition.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

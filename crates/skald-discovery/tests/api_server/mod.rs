@@ -12,14 +12,14 @@ use tempfile::TempDir;
 
 /// Variable with the folder of both programs, which `scripts/kubernetes-api.sh` prints.
 const PROGRAMS: &str = "SKALD_KUBERNETES_API";
-/// Runs a program, and kills it when told so or when its own input ends, since the test died.
+/// Runs a program and kills it on request, or when standard input closes because the test died.
 const GUARD: &str = r#""$@" < /dev/null & pid=$!; read -r _; kill -9 $pid; wait $pid"#;
 /// The token that the server knows.
 pub const TOKEN: &str = "test-token";
 /// Tries at 100 ms for the server to become ready.
 const PATIENCE: u32 = 1200;
 
-/// The two processes. Killed with the value, or with the test.
+/// The two processes. Killed on drop or when the test dies.
 pub struct ApiServer {
     folder: TempDir,
     port: u16,
@@ -59,7 +59,7 @@ impl ApiServer {
         server
     }
 
-    /// Kills the API server; what it knows stays in etcd.
+    /// Kills the API server. Its state stays in etcd.
     pub fn stop(&mut self) {
         self.server = None;
     }
@@ -106,7 +106,7 @@ impl ApiServer {
         Client::try_from(config).expect("a client")
     }
 
-    /// Asks this server with a token.
+    /// A configuration that authenticates with a token.
     pub fn by_token(&self, role: Role) -> KubernetesSdConfig {
         KubernetesSdConfig {
             api_server: Some(self.url()),
@@ -116,7 +116,7 @@ impl ApiServer {
         }
     }
 
-    /// Asks this server with a certificate, all of it in the configuration itself.
+    /// A configuration with an inline client certificate.
     pub fn by_inline_certificate(&self, role: Role) -> KubernetesSdConfig {
         let text = |name: &str| std::fs::read_to_string(self.path(name)).expect("it was written");
         let tls = TlsConfig {
@@ -129,7 +129,7 @@ impl ApiServer {
         KubernetesSdConfig { api_server: Some(self.url()), tls_config: Some(tls), ..KubernetesSdConfig::new(role) }
     }
 
-    /// Asks this server with certificate files, and looks at none of its own.
+    /// A configuration with client certificate files that does not verify the server.
     pub fn by_certificate_files(&self, role: Role) -> KubernetesSdConfig {
         let tls = TlsConfig {
             insecure_skip_verify: true,
@@ -145,7 +145,7 @@ impl ApiServer {
         std::fs::write(self.path("token"), token).expect("the directory takes files");
     }
 
-    /// Asks this server with a certificate, as a kubeconfig says.
+    /// A configuration that takes its client certificate from a kubeconfig.
     pub fn by_certificate(&self, role: Role) -> KubernetesSdConfig {
         KubernetesSdConfig { kubeconfig_file: Some(self.kubeconfig()), ..KubernetesSdConfig::new(role) }
     }
@@ -196,7 +196,7 @@ impl Drop for Guarded {
     }
 }
 
-/// Certificates of an authority of its own, and a token.
+/// Writes a test CA, certificates and a token.
 fn write_secrets(folder: &Path) {
     let openssl = |arguments: &str| {
         let output = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).output().expect("openssl is installed");

@@ -40,7 +40,7 @@ fn pods() -> Cluster {
     Cluster::new(Kind::Pod, AttachMetadata::default(), [scope(Kind::Pod, None)])
 }
 
-/// Everything there is to tell: `+source` for a group, `-source` for one without targets, `synced`.
+/// Drains the updates: `+source` for a group, `-source` for an empty one, and `synced`.
 fn told(cluster: &mut Cluster) -> Vec<String> {
     std::iter::from_fn(|| cluster.next_update())
         .map(|update| match update {
@@ -90,7 +90,7 @@ fn a_new_list_takes_away_what_it_does_not_hold_once_it_ends() {
         &["+pod/b/three"],
     );
     check(&mut cluster, [(0, Change::ListEnds)], &["-pod/a/one"]);
-    // A list that broke off says nothing of what it did not come to.
+    // An interrupted list does not remove the objects that it did not reach.
     check(
         &mut cluster,
         [(0, Change::ListBegins), (0, listed(pod("b", "two", "2"))), (0, Change::ListBegins), (0, listed(pod("b", "three", "3")))],
@@ -116,7 +116,7 @@ fn nothing_is_told_before_all_that_it_is_joined_with_was_listed() {
     check(&mut cluster, [(1, Change::ListEnds)], &["+pod/a/one", "synced"]);
     check(&mut cluster, [(1, set(node("y")))], &["+pod/a/one"]);
     check(&mut cluster, [(1, set(node("y")))], &[]);
-    // A list that is read again holds nothing up.
+    // A relist does not delay updates.
     check(&mut cluster, [(1, Change::ListBegins), (0, set(pod("a", "two", "2")))], &["+pod/a/two"]);
     check(&mut cluster, [(1, Change::ListEnds)], &["+pod/a/one", "+pod/a/two"]);
 }

@@ -1,4 +1,4 @@
-//! Role `endpoints`: one target for each address and port of an Endpoints object, and for the ports of the pods behind them that no address names.
+//! Role `endpoints`: one target per address and port of an Endpoints object, plus one for each other port of the backing pods.
 
 use super::{View, node_of, pod};
 use crate::kubernetes::labels::Labels;

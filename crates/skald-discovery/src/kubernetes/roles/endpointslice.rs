@@ -1,4 +1,4 @@
-//! Role `endpointslice`: one target for each address and port of a slice, and for the ports of the pods behind them that no endpoint names.
+//! Role `endpointslice`: one target per address and port of a slice, plus one for each other port of the backing pods.
 
 use super::View;
 use super::endpoints::{Behind, PodPorts, join};

@@ -24,19 +24,19 @@ pub(super) fn targets(ingress: &Ingress, view: View<'_>) -> Vec<Labels> {
     targets
 }
 
-/// Paths of a rule; one that names none stands for all below `/`.
+/// A rule's paths. The default is `/`.
 fn paths(rule: &IngressRule) -> Vec<&str> {
     let Some(http) = &rule.http else { return vec!["/"] };
     http.paths.iter().map(|path| if path.path.is_empty() { "/" } else { path.path.as_str() }).collect()
 }
 
-/// `https` where the ingress has a certificate for the host.
+/// `https` if the ingress has a certificate for the host.
 fn scheme(ingress: &Ingress, host: &str) -> &'static str {
     let mut named = ingress.spec.tls.iter().flat_map(|tls| &tls.hosts);
     if named.any(|pattern| covers(pattern, host)) { "https" } else { "http" }
 }
 
-/// Whether a certificate for `pattern` is one for `host`: the same, or `*.` in the place of its first part.
+/// Whether a certificate for `pattern` covers `host`, exactly or with a wildcard for the first label.
 fn covers(pattern: &str, host: &str) -> bool {
     let Some(domain) = pattern.strip_prefix("*.") else { return pattern == host };
     !host.starts_with("*.") && host.split_once('.').is_some_and(|(first, rest)| !first.is_empty() && rest == domain) || pattern == host

@@ -3,7 +3,7 @@
 use crate::kubernetes::labels::{Labels, sanitized};
 use crate::kubernetes::object::Node;
 
-/// Which of a node's addresses is taken, best first.
+/// Node address types, in order of preference.
 const ADDRESS_TYPES: [&str; 6] = ["InternalIP", "InternalDNS", "ExternalIP", "ExternalDNS", "LegacyHostIP", "Hostname"];
 
 pub(super) fn targets(node: &Node) -> Vec<Labels> {
@@ -14,14 +14,14 @@ pub(super) fn targets(node: &Node) -> Vec<Labels> {
     let mut labels = labels(node);
     labels.address(&address.address, node.status.daemon_endpoints.kubelet_endpoint.port);
     labels.plain("instance", node.metadata.name.clone().unwrap_or_default());
-    // Of several addresses of one type the first counts, and the later value stays.
+    // Iterate in reverse, so that the first address of each type wins.
     for address in addresses.iter().rev() {
         labels.meta(&format!("node_address_{}", sanitized(&address.kind)), address.address.as_str());
     }
     vec![labels]
 }
 
-/// What targets of other roles carry of their node.
+/// The node labels that other roles also attach.
 pub(super) fn labels(node: &Node) -> Labels {
     let mut labels = Labels::default();
     labels.meta("node_name", node.metadata.name.clone().unwrap_or_default());

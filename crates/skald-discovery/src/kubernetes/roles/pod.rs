@@ -7,9 +7,9 @@ use crate::config::AttachMetadata;
 use crate::kubernetes::labels::Labels;
 use crate::kubernetes::object::{Container, ContainerPort, Pod};
 
-/// Label by which the pods of a deployment tell its replica sets apart; the replica set's name ends with its value.
+/// The pod label that identifies a deployment's replica set. The replica set's name ends with its value.
 const TEMPLATE_HASH: &str = "pod-template-hash";
-/// A cron job's jobs end in minutes since 1970.
+/// The names of a cron job's jobs end with the minutes since 1970.
 const CRON_MINUTES_LEN: std::ops::RangeInclusive<usize> = 8..=11;
 
 pub(super) fn targets(pod: &Pod, view: View<'_>) -> Vec<Labels> {
@@ -39,7 +39,7 @@ pub(super) fn targets(pod: &Pod, view: View<'_>) -> Vec<Labels> {
     targets
 }
 
-/// What any target carries of a pod, without its namespace.
+/// The pod labels common to all roles, without the namespace.
 pub(super) fn labels(pod: &Pod, attach: AttachMetadata) -> Labels {
     let mut labels = Labels::default();
     let ready = pod.status.conditions.iter().find(|condition| condition.kind == "Ready");
@@ -60,7 +60,7 @@ pub(super) fn labels(pod: &Pod, attach: AttachMetadata) -> Labels {
     labels
 }
 
-/// What stands behind the controller, as far as it can be told from names.
+/// Labels for the workload that owns the controller, derived from names.
 fn workload_labels(pod: &Pod, controller: &OwnerReference, attach: AttachMetadata) -> Labels {
     let mut labels = Labels::default();
     match controller.kind.as_str() {

@@ -14,7 +14,7 @@ pub(super) fn targets(service: &Service, view: View<'_>) -> Vec<Labels> {
         _ => common.meta("service_cluster_ip", spec.cluster_ip.as_str()),
     }
     if spec.kind == "LoadBalancer" {
-        // What the service has, or else what was asked for, which few load balancers heed.
+        // Prefer the assigned IP to the requested one, which few load balancers honour.
         let given = service.status.load_balancer.ingress.iter().map(|entrance| entrance.ip.as_str()).find(|ip| !ip.is_empty());
         common.meta("service_loadbalancer_ip", given.unwrap_or(&spec.load_balancer_ip));
     }
@@ -30,7 +30,7 @@ pub(super) fn targets(service: &Service, view: View<'_>) -> Vec<Labels> {
     spec.ports.iter().map(target).collect()
 }
 
-/// What targets of other roles carry of their service.
+/// The service labels that other roles also attach.
 pub(super) fn labels(service: &Service) -> Labels {
     let mut labels = Labels::default();
     labels.meta("service_name", service.metadata.name.clone().unwrap_or_default());

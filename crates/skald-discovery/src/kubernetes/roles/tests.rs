@@ -20,7 +20,7 @@ fn object(json: Value) -> (Key, Object) {
     }
 }
 
-/// Labels by their names without the prefix, of each target of `of`, which sees `others`.
+/// The labels of each target of `of`, without their prefix. `others` are the related objects.
 fn labels_of(of: Value, others: &[Value], attach: AttachMetadata) -> Vec<Vec<(String, String)>> {
     let objects: Objects = others.iter().cloned().map(object).collect();
     let targets = targets(&object(of).1, View { objects: &objects, attach });
@@ -91,7 +91,7 @@ fn namespace() -> Value {
     json!({"kind": "Namespace", "metadata": {"name": "shop", "labels": {"team": "blue"}, "annotations": {"owner": "ann"}}})
 }
 
-/// What every target of `pod("web", …)` carries of the pod itself.
+/// The pod labels of every target of `pod("web", …)`.
 const WEB: [(&str, &str); 8] = [
     ("namespace", "shop"),
     ("pod_name", "web"),
@@ -363,7 +363,7 @@ fn every_path_of_an_ingress_is_a_target() {
     );
 }
 
-/// A pod that endpoints lead to: the port 80 of its container is named by them, 9090 is not.
+/// A backing pod. The endpoints list its port 80, but not 9090.
 fn backend() -> Value {
     pod(
         "web",
