@@ -1,4 +1,4 @@
-//! What an agent is sent (syslog, pushes, the output of journalctl) and the file that it is configured by.
+//! The agent's inputs (syslog, pushes, journalctl output) and its configuration file.
 
 use crate::Target;
 use skald_agent::config::{Flags, load};
@@ -133,7 +133,7 @@ pub(crate) const AGENT_PUSH: Target = Target {
         for content in [Content::Json, Content::Protobuf, Content::Raw] {
             let mut seen = Seen::default();
             let _ = read(content, bytes, &mut seen);
-            // Whatever it says, it says it with bytes of its own.
+            // Each stream and entry needs input bytes of its own.
             assert!(seen.streams + seen.entries <= bytes.len() + 1);
         }
     },

@@ -1,4 +1,4 @@
-//! Runs a target on many inputs, and says how one that failed is made again.
+//! Runs a target on many inputs and reports how to reproduce a failure.
 
 use crate::Target;
 use skald_testkit::{Mutator, SeededRandom};
@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::panic::catch_unwind;
 use std::time::{Duration, Instant};
 
-/// An input of at most 64 KiB that takes longer than this counts as one that hangs.
+/// An input (at most 64 KiB) that takes longer counts as a hang.
 pub const CASE_SECONDS_MAX: u64 = 20;
-/// Resident memory that no input of at most 64 KiB may make of a process.
+/// The limit on resident memory for an input of at most 64 KiB.
 pub const PEAK_MIB_MAX: u64 = 1024;
 
 /// Cases of one target.
@@ -21,7 +21,7 @@ pub struct Run {
     pub cases: Range<u64>,
 }
 
-/// What a run took.
+/// The timings of a run.
 #[derive(Debug, Clone, Copy)]
 pub struct Outcome {
     /// All cases.
@@ -30,14 +30,11 @@ pub struct Outcome {
     pub slowest: (Duration, u64),
 }
 
-/// A case that broke a promise.
+/// A case that violated an invariant.
 #[derive(Debug)]
 pub struct Failure {
-    /// Name of the target.
     pub target: &'static str,
-    /// Number of the case.
     pub case: u64,
-    /// Seed of the run.
     pub seed: u64,
     pub input: Vec<u8>,
 }

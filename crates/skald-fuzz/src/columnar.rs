@@ -6,9 +6,9 @@ use skald_block::{Codec, Decoder, Extent, FieldChoice, FilterQuery, FrameEntry, 
 use skald_model::{Labels, RowsBuilder};
 use skald_testkit::log_lines;
 
-/// Rows of the frames that inputs begin as.
+/// Rows in the seed frames.
 const ROWS: u32 = 80;
-/// A zstd level so low that it leaves heads and pieces as they are, where changes reach them.
+/// A zstd level low enough to leave heads and pieces uncompressed, so that mutations reach them.
 const UNCOMPRESSED: i32 = -100_000;
 
 pub(crate) const LINES: Target = Target {
@@ -66,7 +66,7 @@ impl FieldChoice for ShortKeys {
     }
 }
 
-/// Whether no way of reading failed. What is read has the size that was asked for.
+/// Returns whether every way of reading succeeded, and asserts that the results have the requested size.
 fn read_in_every_way(entry: &FrameEntry, stored: &[u8]) -> bool {
     let mut decoder = Decoder::new();
     let Ok(mut frame) = decoder.columnar(entry, stored) else { return false };

@@ -1,6 +1,6 @@
-//! Index files, as they are and with parts that make no sense behind right checksums.
+//! Index files: mutated directly, and with corrupt parts under valid checksums.
 //!
-//! tantivy's own files are only changed in front of their checksums: it trusts its bytes, and the checksums are what keeps damage from it.
+//! We never fix up the checksums of tantivy's own files: tantivy trusts its input, and the checksums protect it from corruption.
 
 use crate::Target;
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use skald_index::{FormatError, Index, IndexWriter, IndexedStream, Layout, Matche
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::ops::Range;
 
-/// Places of lengths and checksums in the tail, of its version, and of its own checksum.
+/// Offsets in the tail: the parts' lengths and checksums, the version and the tail's own checksum.
 const PARTS_AT: usize = 8;
 const CRC_AT: usize = Layout::TAIL_LEN - 12;
 /// Parts of the core that are ours: info, row table, long labels.
@@ -39,7 +39,7 @@ pub(crate) const PART: Target = Target {
     },
 };
 
-/// A file of streams with references to two objects each, and one label that the dictionary does not take.
+/// A file whose streams refer to two objects each, with one label that is too long for the dictionary.
 fn file(count: u32) -> Bytes {
     let objects = (0..5).map(|number| format!("t/2026-01-15/incoming/{number}")).collect();
     let mut writer = IndexWriter::new(objects).expect("names differ");
@@ -62,7 +62,7 @@ fn file(count: u32) -> Bytes {
     writer.finish().expect("small")
 }
 
-/// Where the nine parts of the core stand, as the tail says.
+/// The byte ranges of the core's nine parts, from the tail.
 fn parts(file: &[u8]) -> Vec<Range<usize>> {
     let tail = &file[file.len() - Layout::TAIL_LEN..];
     let mut start = u64::from_le_bytes(tail[..8].try_into().expect("eight bytes")) as usize;
@@ -109,7 +109,7 @@ fn varint(mut value: usize) -> Vec<u8> {
     out
 }
 
-/// Asks an index whatever can be asked.
+/// Opens an index and runs every kind of lookup.
 fn read(file: &Bytes) {
     match open(file) {
         Ok(index) => ask(&index, file),

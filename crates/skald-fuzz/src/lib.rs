@@ -1,8 +1,8 @@
-//! One function for each decoder and parser that bytes from outside reach: it takes any bytes, and panics when a promise is broken.
+//! A fuzz target for each decoder and parser of untrusted input. Each takes arbitrary bytes and panics if an invariant is violated.
 //!
-//! [`TARGETS`] lists them all. They run on inputs of [`skald_testkit::Mutator`] in this crate's tests (a few, always the same) and in its program (many,
-//! `make fuzz`), and on those of libFuzzer in the folder `fuzz`. What all have in common: no input makes a decoder panic or hang, memory is bounded
-//! by the input, and what was decoded is encoded and decoded again to the same.
+//! [`TARGETS`] lists them all. They run on inputs from [`skald_testkit::Mutator`] in this crate's tests (a small, fixed set) and its binary
+//! (`make fuzz`), and under libFuzzer in the `fuzz` directory. All check that no input causes a panic or hang, that memory is bounded by
+//! the input, and that decoded values round-trip.
 
 mod agent;
 mod case;
@@ -20,22 +20,21 @@ mod wal;
 
 pub use case::{CASE_SECONDS_MAX, Failure, Outcome, PEAK_MIB_MAX, Run};
 
-/// A decoder or parser, and what it promises.
+/// A decoder or parser and its invariants.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// What it is called on the command line.
+    /// Its name on the command line.
     pub name: &'static str,
-    /// What inputs are.
+    /// A description of its input.
     pub about: &'static str,
-    /// Inputs that it takes, made by our own encoders.
+    /// Valid inputs from our own encoders.
     pub seeds: fn() -> Vec<Vec<u8>>,
-    /// Words of a text format.
+    /// Dictionary tokens for a text format.
     pub tokens: &'static [&'static str],
-    /// Panics when a promise is broken.
+    /// Panics if an invariant is violated.
     pub run: fn(&[u8]),
 }
 
-/// All of them.
 pub const TARGETS: &[Target] = &[
     push::PROTOBUF,
     push::SNAPPY,
@@ -71,12 +70,11 @@ pub const TARGETS: &[Target] = &[
     agent::AGENT_CONFIG,
 ];
 
-/// The target of this name.
 pub fn target(name: &str) -> Option<&'static Target> {
     TARGETS.iter().find(|target| target.name == name)
 }
 
-/// Gives the target of this name an input. Panics when there is no such target.
+/// Runs the named target on one input. Panics if there is no such target.
 pub fn run(name: &str, bytes: &[u8]) {
     (target(name).expect("its name stands in TARGETS").run)(bytes);
 }

@@ -1,4 +1,4 @@
-//! Lines, and the stages that take them apart.
+//! Log lines and the stages that parse them.
 
 use crate::Target;
 use skald_logql::exec::{Batch, Selection};
@@ -142,7 +142,7 @@ const STAGES: [&str; 18] = [
     "| json | drop a, b_b!=\"\" | a=\"\"",
 ];
 
-/// What stages make of a line: labels and lines; nothing when the stages are no query.
+/// Runs `stages` on a line and returns the labels and lines, or `None` if they are not a valid query.
 pub(crate) fn ask(stages: &str, line: &[u8], rewrites: Rewrites) -> Option<Vec<(String, Vec<u8>)>> {
     let expr = skald_logql::parse(&format!("{{job=\"web\"}} {stages}")).ok()?;
     let params = Params { rewrites, ..Params::over(Timestamp(0), Timestamp(1_000)) };

@@ -18,7 +18,7 @@ pub(crate) const QUERY: Target = Target {
             match parse(&printed) {
                 // Numbers of `vector` are printed with six decimals, as Loki does.
                 Ok(again) => assert!(again == expr || text.to_ascii_lowercase().contains("vector"), "{text} was printed as {printed}"),
-                // Names that are not ASCII are printed in quotes, as Loki does, and are not read so.
+                // Non-ASCII names are printed in quotes, as in Loki, and the parser does not accept that form.
                 Err(error) => assert!(!text.is_ascii(), "{text} was printed as {printed}: {error}"),
             }
         }

@@ -97,7 +97,7 @@ fn run_target(target: &'static Target, run: &Run, verbose: bool) -> Result<(), S
     Ok(())
 }
 
-/// Ends the process when a case does not end.
+/// A watchdog that exits the process if a case hangs.
 fn watch(name: &'static str, seed: u64, begun: &'static AtomicU64, ended: Arc<AtomicBool>) {
     std::thread::spawn(move || {
         let (mut last, mut seconds) = (u64::MAX, 0);
@@ -121,12 +121,12 @@ fn write_seeds(target: &Target, folder: &Path) -> Result<(), String> {
     seeds.iter().enumerate().try_for_each(|(i, seed)| std::fs::write(folder.join(format!("{i:04}")), seed)).map_err(failed)
 }
 
-/// Has the kernel forget the most memory that this process had, where it can.
+/// Resets the kernel's peak RSS for this process, if supported.
 fn reset_peak() {
     let _ = std::fs::write("/proc/self/clear_refs", "5");
 }
 
-/// The most resident memory since then; 0 where the system does not say.
+/// Peak RSS since the reset; 0 if unavailable.
 fn peak_mib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

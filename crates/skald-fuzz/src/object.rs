@@ -1,5 +1,5 @@
-//! Data objects with bytes changed, in front of the checksums and behind them: opening and joining them is an error or works, and takes no more memory
-//! than their bytes can ask for.
+//! Mutated data objects, with and without valid checksums. Opening or joining them must succeed or return an error, with memory bounded by
+//! the input.
 
 use crate::Target;
 use bytes::Bytes;
@@ -34,7 +34,7 @@ pub(crate) const PART: Target = Target {
             rewrite_part(&SOUND, part, |bytes| raw.extend_from_slice(bytes)).expect("sound");
             raws.push(raw);
         }
-        // Sections are where most can go wrong; they are a few among many parts.
+        // Give the sections more weight: they are few among many parts, but the most error-prone.
         let sections: Vec<_> = raws[raws.len() - 5..].to_vec();
         raws.extend(std::iter::repeat_n(sections, raws.len() / 4).flatten());
         raws
@@ -50,7 +50,7 @@ pub(crate) const PART: Target = Target {
     },
 };
 
-/// A small object of version 2, which is read for ever.
+/// A small object of version 2, which must stay readable.
 const VERSION_2: &[u8] = include_bytes!("../../skald-block/tests/golden/v2-tiny.skald");
 
 pub(crate) const DAY: Day = Day(20_000);
@@ -172,7 +172,7 @@ fn open_blocks(object: &Bytes, footer: &Footer) {
                 match (&whole, decoder.frame_start(frame, &stored, len)) {
                     (Ok(whole), Ok(start)) => assert!(whole.starts_with(&start) && start.len() >= len),
                     (Ok(_), Err(error)) => panic!("a sound frame has no start: {error}"),
-                    // Damage behind the start may not be seen.
+                    // Corruption after the start may go undetected.
                     (Err(_), _) => {}
                 }
             }
@@ -189,7 +189,7 @@ fn open_blocks(object: &Bytes, footer: &Footer) {
     }
 }
 
-/// Joins an object with a sound one: an error, or a sound object.
+/// Joins an object with a valid one. The result must be an error or a valid object.
 fn join_with_sound(object: &Bytes) {
     let sound: &Bytes = &SOUND;
     let inputs = [JoinInput { name: "sound".into(), object: sound }, JoinInput { name: "changed".into(), object }];

@@ -1,4 +1,4 @@
-//! Lines from outside on their way through an agent's stages, and the stages as operators write them.
+//! Untrusted lines run through the agent's stages, and stage configurations.
 
 use crate::Target;
 use skald_model::Timestamp;
@@ -7,7 +7,7 @@ use skald_testkit::SeededRandom;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Stages of a pipeline that is run.
+/// Pipelines with more stages are not run.
 const STAGES_MAX: usize = 20;
 /// 2024-05-06T07:08:09Z.
 const START: i64 = 1_714_979_289_000_000_000;
@@ -136,7 +136,7 @@ pub(crate) const CONTAINER: Target = Target {
     },
 };
 
-/// Runs a pipeline on the lines of a text, as those of two label sets in turn. The error says why it does not compile.
+/// Runs a pipeline on the lines of `text`, alternating between two label sets. Fails if it does not compile.
 fn run(stages: &[StageConfig], text: &str) -> Result<Vec<Entry>, String> {
     let context = PipelineContext {
         job: "fuzz".into(),

@@ -20,7 +20,7 @@ use tower::ServiceExt;
 
 /// 2026-01-15T00:00:00Z
 const NOW: i64 = 1_768_435_200;
-/// Bodies become at most this large; lines of refusals with them.
+/// The size limit for bodies, which also bounds error messages.
 const BODY_MAX: u64 = 1 << 20;
 
 pub(crate) const PROTOBUF: Target = Target {
@@ -166,7 +166,7 @@ const EXPORTS: &[&str] = &[
 
 fn exports() -> impl Iterator<Item = ExportLogsServiceRequest> {
     EXPORTS.iter().map(|text| {
-        // The library takes numbers of severities only.
+        // The library only accepts numeric severities.
         serde_json::from_str(&text.replace("\"SEVERITY_NUMBER_WARN2\"", "14")).expect("an export")
     })
 }
@@ -190,7 +190,7 @@ fn protobufs() -> Vec<Vec<u8>> {
 /// Every value of an export, however deep.
 fn read_export(bytes: &[u8]) {
     fn value(found: &otlp::AnyValue<'_>) {
-        // An explicit stack: what nests deeply is read in place, without one of ours.
+        // Use an explicit stack, so that deep nesting needs no recursion.
         let mut open = vec![*found];
         let mut budget = 10_000;
         while let Some(next) = open.pop() {
@@ -238,7 +238,7 @@ static SERVER: LazyLock<Server> = LazyLock::new(|| {
     Server { ingester, routes: identified(distributor.routes(), true) }
 });
 
-/// Pushes a body. It is taken or refused as the client's fault, and what was stored fits into a frame of the write-ahead log.
+/// Pushes a body. It must be accepted or rejected as a client error, and whatever is stored must fit in a WAL frame.
 fn send(path: &str, content_type: &str, body: Vec<u8>) {
     let request = Request::post(path).header("content-type", content_type).header("x-scope-orgid", "t").body(Body::from(body));
     let answer = futures::executor::block_on(async {
@@ -247,7 +247,7 @@ fn send(path: &str, content_type: &str, body: Vec<u8>) {
     });
     let (status, text) = answer;
     let text = String::from_utf8_lossy(&text);
-    // Names of metadata that cannot be are answered as Loki does, with 500.
+    // Invalid metadata names get a 500, as in Loki.
     let refused = matches!(status, 400 | 413 | 422) || (status == 500 && text.contains("label name"));
     assert!(status == 204 || refused, "{status} {text}");
     let tenant = TenantId::parse("t").expect("valid");

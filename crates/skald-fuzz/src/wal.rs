@@ -79,7 +79,7 @@ fn replay(bytes: &[u8]) -> (Vec<Record>, ReplayReport) {
     (records, report)
 }
 
-/// Makes the header of the segment right, and every record that stands where one is expected.
+/// Fixes the checksums of the segment header and of every record at an expected offset.
 fn put_checksums_right(bytes: &mut [u8]) {
     if bytes.len() < SEGMENT_HEADER_LEN {
         return;
