@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use tempfile::TempDir;
 
-/// One `skald-agent`, its folder and its address. Killed and removed with the value.
+/// A `skald-agent` process with its directory and address. Killed and removed on drop.
 #[derive(Debug)]
 pub struct Agent {
     folder: TempDir,
@@ -16,7 +16,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// An agent that does not run yet. In `config` the word `FOLDER` stands for its folder; the server listens on a free port, and positions and spool lie in the folder.
+    /// An agent that is not started yet. `FOLDER` in `config` is replaced by its directory, which also holds the positions and the spool.
+    /// It listens on a free port.
     pub fn stopped(config: &str) -> Self {
         let agent =
             Agent { folder: tempfile::tempdir().unwrap(), child: None, environment: Vec::new(), starts: 0, client: Client::new("") };
@@ -32,20 +33,20 @@ impl Agent {
         agent
     }
 
-    /// Writes another configuration; a running agent does not know of it yet.
+    /// Writes a new configuration, without reloading a running agent.
     pub fn configure(&self, config: &str) {
         let head = "server: {http_listen_address: 127.0.0.1, http_listen_port: 0, grpc_listen_port: 0}\npositions: {filename: FOLDER/state/positions.yaml, sync_period: 100ms}\n";
         let folder = self.path().display().to_string();
         std::fs::write(self.path().join("agent.yaml"), format!("{head}{config}").replace("FOLDER", &folder)).unwrap();
     }
 
-    /// With an environment variable, of which the process has no others.
+    /// Sets an environment variable. The process inherits none.
     pub fn variable(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Starts the process, which must not run, and waits until it listens.
+    /// Starts the stopped process and waits until it listens.
     #[track_caller]
     pub fn restart(&mut self) {
         assert!(self.child.is_none(), "runs already");
@@ -68,7 +69,7 @@ impl Agent {
         self.client = Client::new(&format!("http://{address}"));
     }
 
-    /// Kills the process, by SIGKILL, and waits until it is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) {
         let mut child = self.child.take().expect("it runs");
         child.kill().unwrap();
@@ -81,7 +82,7 @@ impl Agent {
         assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
     }
 
-    /// Asks the process to stop, by SIGTERM, and waits until it has.
+    /// Sends SIGTERM and waits for the exit.
     #[track_caller]
     pub fn terminate(&mut self) -> ExitStatus {
         self.signal("-TERM");
@@ -116,7 +117,7 @@ impl Agent {
         std::fs::read_to_string(self.path().join("state/positions.yaml")).unwrap_or_default()
     }
 
-    /// What the process that was started last wrote to standard error.
+    /// Standard error of the latest run.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log_path()).unwrap()).into_owned()
     }
@@ -129,7 +130,7 @@ impl Agent {
 impl Drop for Agent {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // It may have ended by itself; there is nothing more to do about it.
+            // It may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

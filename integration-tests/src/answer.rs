@@ -1,9 +1,8 @@
 use serde_json::Value;
 
-/// What a server answered to one request.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// The HTTP status.
     pub status: u16,
     /// The headers, names in lower case.
     pub headers: Vec<(String, String)>,
@@ -19,12 +18,11 @@ impl Answer {
         Ok(Answer { status, headers, body })
     }
 
-    /// The value of a header, or nothing.
+    /// A header's value, or the empty string.
     pub fn header(&self, name: &str) -> &str {
         self.headers.iter().find(|(found, _)| found == name).map_or("", |(_, value)| value)
     }
 
-    /// The body as text.
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.body).unwrap()
     }

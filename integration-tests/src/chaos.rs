@@ -1,4 +1,4 @@
-//! A cluster under load that is harmed by a plan: who dies, freezes, or is cut off, and for how long.
+//! A cluster under load with a fault plan: which process is killed, frozen or partitioned, and for how long.
 
 mod plan;
 mod report;
@@ -19,26 +19,25 @@ use std::time::{Duration, Instant};
 
 /// Entries are flushed, uploaded and merged all the time.
 const BUSY: &str = "auth_enabled: false\ningester: {generation: {max_age: 2s}}\ncompactor: {compaction_interval: 2s}\n";
-/// How long a cluster may take to be whole once nobody harms it. Generous: 15 s of it are the time after which a process that is silent counts as away.
+/// How long a cluster may take to recover after a fault. Generous; it includes the 15 s after which a silent process counts as down.
 const PATIENCE: Duration = Duration::from_secs(90);
-/// Time without merged objects after which there are no more to merge.
+/// Compaction counts as finished after this long without a merge.
 const MERGED: Duration = Duration::from_secs(10);
 
-/// What a run is to be.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Of the plan: the same seed does the same harm.
+    /// The same seed gives the same faults.
     pub seed: u64,
-    /// How long harm is done.
+    /// How long to inject faults.
     pub lasts: Duration,
-    /// Longest that one harm lasts.
+    /// Maximum duration of one fault.
     pub longest: Duration,
-    /// Ingesters are killed, one at a time, and there is no other harm.
+    /// Only kill ingesters, one at a time.
     pub kills_only: bool,
-    /// Folder with the programs of an earlier release: each process is started with these and with today's in turn, so that both run side by side, and each takes over
-    /// from the other.
+    /// A directory with an earlier release's binaries. Each process alternates between these and the current ones, so that both versions
+    /// run side by side and take over from each other.
     pub earlier: Option<PathBuf>,
-    /// Once it is set all processes are stopped, and nothing is told.
+    /// Once set, all processes are stopped and there is no report.
     pub interrupted: &'static AtomicBool,
 }
 
@@ -46,17 +45,17 @@ struct Chaos {
     ledger: Arc<Ledger>,
     report: Report,
     wires: Wires,
-    /// Of the last ingester. Goes before the folder that it is mounted in.
+    /// The last ingester's disk. Must be dropped before the directory that it is mounted in.
     disk: Option<SmallDisk>,
     cluster: Cluster,
     begun: Instant,
     interrupted: &'static AtomicBool,
 }
 
-/// Starts a cluster, harms it while it takes pushes and answers queries, and compares every answer with what was acknowledged. None where there is no etcd, and when it is
-/// interrupted.
+/// Starts a cluster, injects faults during pushes and queries, and checks every result against the acknowledged entries. Returns `None` if
+/// etcd is not available or the run is interrupted.
 ///
-/// Ends early when a promise is broken; the folders of all processes stay then.
+/// Stops early if a guarantee is violated, and then keeps the directories of all processes.
 #[track_caller]
 pub fn run(settings: Settings) -> Option<Report> {
     let wires = Wires::default();
@@ -88,7 +87,7 @@ pub fn run(settings: Settings) -> Option<Report> {
 }
 
 impl Chaos {
-    /// Clients that push.
+    /// Starts the clients that push.
     fn write(&self) -> Vec<JoinHandle<()>> {
         let distributors: Vec<String> = self.cluster.distributors.iter().map(|server| server.address().to_owned()).collect();
         let writers = (0..WRITERS).map(|writer| {
@@ -98,7 +97,7 @@ impl Chaos {
         writers.collect()
     }
 
-    /// For each querier, a client that asks and one that follows.
+    /// Starts a query client and a tail client for each querier.
     fn watch(&self) -> Vec<JoinHandle<()>> {
         let watchers = self.cluster.queriers.iter().flat_map(|server| {
             [Ledger::watch, Ledger::follow].map(|look| {
@@ -109,7 +108,7 @@ impl Chaos {
         watchers.collect()
     }
 
-    /// Does some harm, at once, and waits until nothing is left of it.
+    /// Injects `faults` together and waits until the cluster has recovered.
     fn harm(&mut self, mut faults: Vec<Fault>) {
         let names: Vec<String> = faults.iter().map(|fault| self.describe(fault)).collect();
         let name = names.join(", and ");
@@ -185,7 +184,7 @@ impl Chaos {
         }
     }
 
-    /// What is cut, where that is the harm.
+    /// The connections to cut, if this is a network fault.
     fn cut(&mut self, fault: &Fault) -> Option<Cut> {
         let Ill::Cut(client, harm) = fault.ill else { return None };
         let port = match fault.who {
@@ -198,7 +197,8 @@ impl Chaos {
         Some(Cut { client, port, harm })
     }
 
-    /// Waits until all processes are ready, know each other, and take pushes. Starts those that ended by themselves, as an init system would. Gives how long it took.
+    /// Waits until all processes are ready, see each other and accept pushes. Restarts any that exited, as an init system would. Returns
+    /// how long that took.
     fn heal(&mut self) -> Duration {
         let begun = Instant::now();
         let before = self.taken();
@@ -222,7 +222,7 @@ impl Chaos {
         self.interrupted.load(Ordering::Relaxed)
     }
 
-    /// What is wrong with the cluster.
+    /// Why the cluster is unhealthy, if it is.
     fn ill(&self, taken_before: &[f64]) -> Option<String> {
         for node in self.cluster.all() {
             match node.call("GET", "/ready", &[], b"") {
@@ -252,14 +252,14 @@ impl Chaos {
         self.cluster.ingesters.iter().map(taken).collect()
     }
 
-    /// Every line is there, before and after copies were merged.
+    /// Checks that every line is present, before and after replicas are merged.
     fn end(mut self) -> Report {
-        // What is asked from now on is asked until it is whole.
+        // From here on, queries are retried until their results are complete.
         self.report.answers = self.ledger.answers();
         self.expect_all("once nobody was harmed");
         self.wait_until_merged();
         self.expect_all("once copies were merged");
-        // Statistics read no entries. They may count one copy beside what was merged without it.
+        // Statistics read no entries, so they may also count a replica that was left out of a merge.
         let stats = self.cluster.queriers[1].ask("/loki/api/v1/index/stats", &[("query", "{job=\"chaos\"}")]).json();
         let (told, lines) = (stats["entries"].as_f64().unwrap(), self.ledger.lines() as f64);
         if told < 0.5 * lines || told > 2.0 * lines {
@@ -339,7 +339,7 @@ fn signal(pid: u32, signal: &str) {
     assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }
 
-/// Removes what is in a folder that may be a file system of its own.
+/// Empties a directory, which may be a mount point.
 fn empty(folder: &std::path::Path) {
     for entry in std::fs::read_dir(folder).unwrap().flatten() {
         let is_folder = entry.file_type().unwrap().is_dir();

@@ -4,7 +4,7 @@ use std::time::Duration;
 /// How long an answer may take. Generous: nothing here measures time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Asks a server that may be anywhere. Cheap to clone.
+/// An HTTP client for any server. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Client {
     base: String,
@@ -12,23 +12,22 @@ pub struct Client {
 }
 
 impl Client {
-    /// Asks the server at `base`: `http://host:port`, and a path before all others if it has one.
+    /// `base` is `http://host:port`, with an optional path prefix.
     pub fn new(base: &str) -> Self {
         Self::with_limit(base, Some(PATIENCE))
     }
 
-    /// The same without a limit, whose watching takes a millisecond of each request.
+    /// A client without a timeout. Enforcing one costs a millisecond per request.
     pub fn without_limit(base: &str) -> Self {
         Self::with_limit(base, None)
     }
 
-    /// The same, which waits so long for an answer.
+    /// A client with the given timeout.
     pub fn with_limit(base: &str, limit: Option<Duration>) -> Self {
         let settings = ureq::Agent::config_builder().http_status_as_error(false).timeout_global(limit).build();
         Client { base: base.trim_end_matches('/').to_owned(), agent: settings.into() }
     }
 
-    /// Where the server is.
     pub fn base(&self) -> &str {
         &self.base
     }
@@ -36,7 +35,7 @@ impl Client {
     /// A request of any method. `path` holds the query string, if there is one.
     ///
     /// # Errors
-    /// No answer.
+    /// The server did not respond.
     pub fn call(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Answer, ureq::Error> {
         let request = ureq::http::Request::builder().method(method).uri(format!("{}{path}", self.base));
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));

@@ -3,8 +3,8 @@
 use crate::{Server, Wires};
 use skald_testkit::{EtcdServer, S3Server};
 
-/// Three ingesters in three zones, two distributors, two queriers and a compactor, with an etcd and a bucket of their own, and rulers that are added. Killed and
-/// removed with the value.
+/// Three ingesters in three zones, two distributors, two queriers, a compactor and optional rulers, with their own etcd and bucket. Killed
+/// and removed on drop.
 pub struct Cluster {
     pub etcd: EtcdServer,
     pub s3: S3Server,
@@ -18,7 +18,8 @@ pub struct Cluster {
 const BUCKET: &str = "cluster";
 
 impl Cluster {
-    /// Starts all, whose configuration ends with `more`, and waits until they are ready. None where there is no etcd.
+    /// Starts all processes, with `more` appended to their configuration, and waits until they are ready. Returns `None` if etcd is not
+    /// available.
     #[track_caller]
     pub fn start(more: &str) -> Option<Self> {
         let mut cluster = Self::stopped("127.0.0.1", |server| server, more)?;
@@ -27,7 +28,7 @@ impl Cluster {
         Some(cluster)
     }
 
-    /// The same before any process of Skald is started, each on its own ports, and all connections between them through `wires`.
+    /// A cluster whose Skald processes are not started yet. They have fixed ports and connect to each other through `wires`.
     pub(crate) fn wired(wires: &Wires, more: &str) -> Option<Self> {
         let cluster = Self::stopped(Wires::HOST, Server::on_one_port, more)?;
         let ports = cluster.ingesters.iter().map(Server::grpc_port).chain(cluster.distributors.iter().map(Server::port));
@@ -35,7 +36,7 @@ impl Cluster {
         Some(cluster)
     }
 
-    /// Who connects to another connects to `host`.
+    /// The processes reach each other at `host`.
     fn stopped(host: &str, place: impl Fn(Server) -> Server, more: &str) -> Option<Self> {
         let etcd = EtcdServer::start()?;
         let s3 = S3Server::start();
@@ -47,7 +48,7 @@ impl Cluster {
         Some(Cluster { ingesters, distributors, queriers, rulers: Vec::new(), compactor, etcd, s3 })
     }
 
-    /// Starts one more ruler, whose configuration ends with `more`, and waits until it is ready.
+    /// Starts another ruler, with `more` appended to its configuration, and waits until it is ready.
     pub fn add_ruler(&mut self, more: &str) {
         let mut ruler = member("127.0.0.1", (self.etcd.port(), self.s3.port()), "skald-ruler", self.rulers.len(), more).on_one_port();
         ruler.begin();
@@ -69,7 +70,7 @@ impl Cluster {
             .chain([&mut self.compactor])
     }
 
-    /// Stops all in the order in which nothing is lost: first those who take and ask, then those who keep.
+    /// Stops the stateless processes first and the ingesters last, so that nothing is lost.
     pub fn stop(mut self) {
         let keeping_nothing = self.distributors.iter_mut().chain(&mut self.rulers).chain(&mut self.queriers).chain([&mut self.compactor]);
         keeping_nothing.chain(&mut self.ingesters).for_each(|server| {

@@ -2,14 +2,12 @@ use crate::until;
 use std::ffi::OsStr;
 use std::process::{Child, Command, Stdio};
 
-/// What a run of the command line left.
+/// The result of a command-line run.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// The exit code; -1 after a signal.
     pub code: i32,
-    /// Standard output.
     pub stdout: Vec<u8>,
-    /// Standard error.
     pub stderr: String,
 }
 
@@ -28,19 +26,19 @@ impl Ran {
     }
 }
 
-/// Runs `skald` with `args` and nothing of this process's environment, and waits until it has ended.
+/// Runs `skald` with an empty environment and waits for it to exit.
 #[track_caller]
 pub fn run_skald<A: AsRef<OsStr>>(args: impl IntoIterator<Item = A>) -> Ran {
     start_skald(args).ended()
 }
 
-/// Starts `skald` with `args` and nothing of this process's environment.
+/// Starts `skald` with an empty environment.
 #[track_caller]
 pub fn start_skald<A: AsRef<OsStr>>(args: impl IntoIterator<Item = A>) -> Running {
     start_skald_in(&[], args)
 }
 
-/// Starts `skald` with `args` and these environment variables alone.
+/// Starts `skald` with only these environment variables.
 #[track_caller]
 pub(crate) fn start_skald_in<A: AsRef<OsStr>>(environment: &[(String, String)], args: impl IntoIterator<Item = A>) -> Running {
     let (stdout, stderr) = (tempfile::NamedTempFile::new().unwrap(), tempfile::NamedTempFile::new().unwrap());
@@ -55,7 +53,7 @@ pub(crate) fn start_skald_in<A: AsRef<OsStr>>(environment: &[(String, String)], 
     Running { child: command.spawn().unwrap(), stdout, stderr }
 }
 
-/// A process that does not outlive the test that gave up on it.
+/// A child process that is killed on drop.
 pub struct Running {
     child: Child,
     stdout: tempfile::NamedTempFile,

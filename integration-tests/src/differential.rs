@@ -1,83 +1,79 @@
-//! The same questions to two servers, and what differs in their answers.
+//! Sends the same queries to two servers and compares the responses.
 
 use crate::golden::{Rules, Verdict, compare};
 use crate::{Answer, Client, form};
 use serde_json::{Value, json};
 
-/// One request of a file of questions.
+/// One request from a query file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// What it is called, for people.
+    /// A display name.
     pub name: String,
-    /// The HTTP method.
     pub method: String,
     /// The path, without parameters.
     pub path: String,
     /// Parameters in their order.
     pub params: Vec<(String, String)>,
     pub headers: Vec<(String, String)>,
-    /// Whether samples come in an order that counts.
+    /// Whether the order of samples matters.
     pub ordered: bool,
 }
 
-/// Why there is no comparison.
+/// Why a comparison could not be made.
 #[derive(Debug, thiserror::Error)]
 pub enum DifferentialError {
-    /// A question cannot be read.
+    /// A query cannot be parsed.
     #[error("question {number}: {why}")]
     Question {
-        /// Which, from 1.
+        /// Its 1-based position in the file.
         number: usize,
-        /// What is wrong with it.
         why: String,
     },
     /// A server does not answer.
     #[error("ask {url}")]
     Ask {
-        /// What was asked.
+        /// The request's URL.
         url: String,
         #[source]
         source: Box<ureq::Error>,
     },
 }
 
-/// What holds for all questions.
+/// Settings shared by all queries.
 #[derive(Debug, Clone, Default)]
 pub struct Asking {
-    /// Sent as `X-Scope-OrgID`, unless the question has one.
+    /// Sent as `X-Scope-OrgID`, unless the query sets that header.
     pub tenant: Option<String>,
-    /// Start of questions that have none.
+    /// The default start time.
     pub start: Option<String>,
-    /// End, or instant, of questions that have none.
+    /// The default end or evaluation time.
     pub end: Option<String>,
-    /// When answers are equal.
+    /// How responses are compared.
     pub rules: Rules,
 }
 
-/// How two servers answered one question.
+/// The result of comparing two responses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Equally.
     Equal,
-    /// With the same status and other texts of the error.
+    /// The same status with different error messages.
     OtherText {
         /// Of the first server.
         one: String,
         /// Of the second.
         two: String,
     },
-    /// Differently.
     Different {
-        /// What differs first; the first server's answer is what is expected.
+        /// The first difference. The first server's response is the expected one.
         why: String,
     },
 }
 
-/// Reads questions: JSON lines with `path`, `params` (pairs or an object), `headers`, `method`, `name` or `id`, `order`; or a JSON array in the
-/// shape of benchmarks, with `name`, `kind` (`range`, `instant` or `labels`), `logql`, `limit` and `step`.
+/// Parses a query file: JSON lines with `path`, `params` (pairs or an object), `headers`, `method`, `name` or `id`, and `order`; or a JSON
+/// array in the benchmark format, with `name`, `kind` (`range`, `instant` or `labels`), `logql`, `limit` and `step`.
 ///
 /// # Errors
-/// The first question that is neither.
+/// The first query that is in neither format.
 pub fn questions(text: &str) -> Result<Vec<Question>, DifferentialError> {
     let wrong = |number: usize, why: String| DifferentialError::Question { number, why };
     let values: Vec<Value> = if text.trim_start().starts_with('[') {
@@ -137,14 +133,14 @@ fn pairs(value: &Value) -> Result<Vec<(String, String)>, String> {
 }
 
 impl Asking {
-    /// Asks both servers one question.
+    /// Sends one query to both servers and compares the responses.
     ///
     /// # Errors
     /// When one does not answer.
     pub fn ask_both(&self, one: &Client, two: &Client, question: &Question) -> Result<Outcome, DifferentialError> {
         let (one, two) = (self.ask(one, question)?, self.ask(two, question)?);
         let is_success = one.status / 100 == 2;
-        // Of two failing servers neither says what is right.
+        // The statuses must match even if both servers fail, because neither is authoritative then.
         if one.status != two.status {
             let why = format!("status {} {}, expected {} {}", two.status, body_text(&two), one.status, body_text(&one));
             return Ok(Outcome::Different { why });
@@ -190,7 +186,7 @@ fn body_text(answer: &Answer) -> String {
     String::from_utf8_lossy(&answer.body).into_owned()
 }
 
-/// What an answer cost is no part of it.
+/// Removes the statistics, which are not compared.
 fn without_stats(mut json: Value) -> Value {
     for holder in ["/data", ""] {
         if let Some(members) = json.pointer_mut(holder).and_then(Value::as_object_mut)

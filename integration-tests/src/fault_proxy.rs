@@ -13,25 +13,25 @@ const HANG_MAX: Duration = Duration::from_secs(60);
 /// What a [`FaultProxy`] does to requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// Passes them on.
+    /// Forwards them.
     None,
     /// Nothing listens.
     Refuse,
-    /// Takes requests and does not answer before the fault is another.
+    /// Accepts requests but does not respond until the fault changes.
     Hang,
     /// Pauses before each piece of an answer.
     Slow(Duration),
-    /// Does what is asked, and closes the connection after so many bytes of the answer: 0 loses it.
+    /// Forwards the request and closes the connection after this many response bytes. 0 drops the whole response.
     Cut(usize),
-    /// Answers every so-many-th request by itself, with this status and code of an error.
+    /// Responds to every nth request itself, with this status and error code.
     Answer(usize, u16, &'static str),
     /// Changes a byte in the body of each object that is read. Lists stay as they are.
     FlipByte,
-    /// Says that every put succeeded which did not since the name was taken: as a server without conditional puts.
+    /// Reports success for puts that failed because the object exists, like a server without conditional puts.
     EveryPutWins,
 }
 
-/// A request that was passed on, and what came back.
+/// A forwarded request and its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exchange {
     /// `GET`, `PUT`, …
@@ -49,7 +49,7 @@ impl Exchange {
     }
 }
 
-/// Stands between a process and an HTTP server, and fails on demand. One request for a connection.
+/// An HTTP proxy that injects faults. Handles one request per connection.
 #[derive(Debug)]
 pub struct FaultProxy {
     address: SocketAddr,
@@ -91,12 +91,12 @@ impl FaultProxy {
         format!("http://{}", self.address)
     }
 
-    /// What happens to requests from now on.
+    /// Sets the fault for subsequent requests.
     pub fn set(&self, fault: Fault) {
         *self.shared.fault.lock().unwrap() = fault;
     }
 
-    /// What was passed on since the last call.
+    /// The requests forwarded since the last call.
     pub fn take_exchanges(&self) -> Vec<Exchange> {
         std::mem::take(&mut self.shared.exchanges.lock().unwrap())
     }
@@ -106,7 +106,7 @@ impl Drop for FaultProxy {
     fn drop(&mut self) {
         self.shared.is_stopped.store(true, Ordering::SeqCst);
         if let Some(accepting) = self.accepting.take() {
-            // It has nothing to say.
+            // The thread has no result to check.
             let _ = accepting.join();
         }
     }
@@ -127,7 +127,7 @@ fn accept(address: SocketAddr, listener: TcpListener, shared: &Arc<Shared>) {
         match accepted {
             Some((client, _)) => {
                 let shared = shared.clone();
-                // A connection that breaks is what this is for.
+                // Broken connections are expected here.
                 std::thread::spawn(move || drop(shared.serve(client)));
             }
             None => std::thread::sleep(Duration::from_millis(2)),
@@ -168,7 +168,7 @@ impl Shared {
         }
     }
 
-    /// Until there is another fault.
+    /// Blocks until the fault changes.
     fn hang(&self) -> std::io::Result<()> {
         let begun = Instant::now();
         while self.fault() == Fault::Hang && !self.is_stopped.load(Ordering::SeqCst) && begun.elapsed() < HANG_MAX {
@@ -189,7 +189,7 @@ impl Shared {
             client.write_all(&bytes[..sent])
         };
         send(head.as_bytes())?;
-        // What came with the head, then what comes.
+        // Send the bytes read with the head first, then the rest.
         while !piece.is_empty() || fill(server, &mut piece)? {
             exchange.received += piece.len();
             send(&piece)?;

@@ -1,4 +1,4 @@
-//! When an answer equals a recorded one.
+//! Compares responses with recorded ones.
 
 use crate::Answer;
 use serde_json::Value;
@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 /// How strictly answers are compared.
 #[derive(Debug, Clone, Copy)]
 pub struct Rules {
-    /// How far values may lie apart, relative to the larger.
+    /// The allowed difference, relative to the larger value.
     pub tolerance: f64,
-    /// How far values may lie apart beyond that.
+    /// An additional absolute allowance.
     pub slack: f64,
     /// Whether entries of one nanosecond may come in any order.
     pub ties_in_any_order: bool,
@@ -22,18 +22,18 @@ impl Default for Rules {
 }
 
 impl Rules {
-    /// How bytes are kept is the server's own business.
+    /// Looser rules for volumes, which depend on how a server stores data.
     fn of_volumes(self) -> Self {
         Rules { tolerance: self.tolerance.max(0.05), slack: self.slack.max(1024.0), ..self }
     }
 }
 
-/// What an answer is that is not wrong.
+/// The outcome for an acceptable response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Equal, the text of an error too.
+    /// Equal, including any error message.
     Equal,
-    /// An error with the right status and another text.
+    /// An error with the right status but a different message.
     OtherText,
 }
 
@@ -46,7 +46,7 @@ fn must(holds: bool, why: impl FnOnce() -> String) -> Compared {
 /// Compares `answer` with what `vector` expects: `path`, `order`, `text_varies`, and in `expect` a status and a `body_json` or `body_text`.
 ///
 /// # Errors
-/// What differs first.
+/// The first difference.
 pub fn compare(vector: &Value, answer: &Answer, rules: Rules) -> Result<Verdict, String> {
     let want = &vector["expect"];
     let status = want["status"].as_u64().unwrap() as u16;
@@ -71,7 +71,7 @@ pub fn compare(vector: &Value, answer: &Answer, rules: Rules) -> Result<Verdict,
     Ok(Verdict::Equal)
 }
 
-/// The text of an error, what depends on the time of the request taken out.
+/// Removes the time-dependent part of an error message.
 fn without_times(text: &str) -> String {
     let split = if text.contains("too old") { text.split_once("oldest acceptable timestamp is: ") } else { None };
     let Some((before, after)) = split else { return text.to_owned() };
@@ -136,7 +136,7 @@ fn detected_equal(name: &str, want: &Value, got: &Value) -> Compared {
     must(equal, || format!("{name}: {got}, expected {want}"))
 }
 
-/// Lists are sets here, in which equal elements count.
+/// Compares lists as multisets.
 fn same_set(what: &str, want: &Value, got: &Value) -> Compared {
     let sorted = |value: &Value| {
         let mut texts: Vec<String> = value.as_array().into_iter().flatten().map(canonical).collect();
@@ -216,7 +216,7 @@ fn number_equal(want: &Value, got: &Value, rules: Rules) -> bool {
     }
 }
 
-/// Entries in order; those of one nanosecond in any, unless ties count.
+/// Compares entries in order. Those with the same timestamp may be in any order if the rules allow it.
 fn entries_equal(what: &str, want: &[Value], got: &[Value], rules: Rules) -> Compared {
     let settled = |entries: &[Value]| {
         let runs = entries.chunk_by(|a, b| a[0] == b[0]);
@@ -234,7 +234,7 @@ fn entries_equal(what: &str, want: &[Value], got: &[Value], rules: Rules) -> Com
     want.iter().zip(&got).try_for_each(|(want, got)| must(want == got, || format!("{what}: {got}, expected {want}")))
 }
 
-/// Text that equal values share, however their members are ordered.
+/// JSON with sorted keys.
 fn canonical(value: &Value) -> String {
     let mut value = value.clone();
     value.sort_all_objects();

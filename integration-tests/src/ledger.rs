@@ -1,4 +1,4 @@
-//! What clients were told is stored, and whether answers have it.
+//! Tracks acknowledged lines and checks query results against them.
 
 mod follow;
 
@@ -10,11 +10,11 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-/// Longest that a client waits for an answer, as agents do.
+/// The request timeout, as in agents.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Time between attempts to push the same.
+/// Delay between push retries.
 const RETRY: Duration = Duration::from_millis(50);
-/// Time before a querier is asked again that did not answer.
+/// Delay after a querier failed to respond.
 const FAILED: Duration = Duration::from_secs(1);
 /// Time between pushes of a client.
 const PAUSE: Duration = Duration::from_millis(40);
@@ -22,12 +22,12 @@ const PAUSE: Duration = Duration::from_millis(40);
 const LINES: usize = 5;
 /// Clients that push, each to a stream of its own.
 pub const WRITERS: usize = 2;
-/// Broken promises that are told of: one may break with each answer.
+/// Maximum violations reported, because one can recur in every response.
 const BROKEN_MAX: usize = 20;
-/// Longest span that is asked for at once: an answer has 5000 lines at most.
+/// Maximum time range per query, because a response has at most 5000 lines.
 const SPAN_NS: i64 = 10_000_000_000;
 
-/// What was pushed, what of that was acknowledged, and how answers compare with it.
+/// Records pushed and acknowledged lines, and checks query results against them.
 #[derive(Default)]
 pub struct Ledger {
     writers: [Mutex<Written>; WRITERS],
@@ -41,24 +41,24 @@ pub struct Ledger {
     broken: Mutex<Vec<String>>,
 }
 
-/// The lines of one client. Their number is their place.
+/// One client's lines, indexed by their number.
 #[derive(Default)]
 struct Written {
     /// Ascending times of all that was sent.
     sent: Vec<i64>,
     acknowledged: usize,
-    /// What the push took that took longest, with all attempts.
+    /// The longest time that a push took, including retries.
     longest: Duration,
 }
 
-/// How queries were answered.
+/// Query outcomes.
 #[derive(Debug, Default, Clone)]
 pub struct Answers {
-    /// With all that was acknowledged before.
+    /// Results with every line acknowledged before the query.
     pub whole: usize,
-    /// With a warning that something may be missing: how often for each, without the names and numbers in it.
+    /// Results with a warning about missing data, counted by warning with names and numbers removed.
     pub marked: BTreeMap<String, usize>,
-    /// With an error, or not at all: how often for each reason.
+    /// Failed queries, counted by reason.
     pub failed: BTreeMap<String, usize>,
 }
 
@@ -69,7 +69,7 @@ enum Kind {
 }
 
 impl Written {
-    /// Numbers of the lines of a span, of the first `count`.
+    /// The numbers of the lines in `span`, among the first `count`.
     fn within(&self, span: &Range<i64>, count: usize) -> Range<usize> {
         let place = |at: i64| self.sent[..count].partition_point(|sent| *sent < at);
         place(span.start)..place(span.end)
@@ -77,7 +77,7 @@ impl Written {
 }
 
 impl Ledger {
-    /// Pushes lines until [`Ledger::end_writing`], each until somebody takes it, as agents do.
+    /// Pushes lines until [`Ledger::end_writing`]. Like an agent, retries each push until it is accepted.
     pub fn write(&self, writer: usize, distributors: &[String]) {
         let clients: Vec<Client> = distributors.iter().map(|address| Client::with_limit(address, Some(PATIENCE))).collect();
         let mut attempts = writer;
@@ -110,14 +110,14 @@ impl Ledger {
         push_body(&[("job", "chaos"), ("from", &writer.to_string())], &lines)
     }
 
-    /// Asks a querier for the lines of some time and for their number, until all is over.
+    /// Runs log and count queries against a querier until watching ends.
     pub fn watch(&self, querier: &str) {
         let (querier, begun) = (Client::with_limit(querier, Some(PATIENCE)), now_ns());
         for number in 0_i64.. {
             if self.is_over() {
                 return;
             }
-            // What came last, and something older in turn.
+            // Alternate between the latest range and an older one.
             let now = now_ns();
             let end = if number % 2 == 0 { now } else { begun + (number * 7_654_321_987) % (now - begun).max(1) };
             let found = self.check_lines(&querier, end - SPAN_NS / 2..end);
@@ -126,12 +126,12 @@ impl Ledger {
         }
     }
 
-    /// Lets everybody end who watches. A tail ends with the next lines, so that these still have to come.
+    /// Stops the query and tail clients. A tail only stops when more lines arrive, so the writers must still be running.
     pub fn end_watching(&self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
 
-    /// Lets everybody end who pushes.
+    /// Stops the writers.
     pub fn end_writing(&self) {
         self.is_written.store(true, Ordering::Relaxed);
     }
@@ -149,7 +149,7 @@ impl Ledger {
         self.writers.iter().map(|written| written.lock().unwrap().acknowledged).sum()
     }
 
-    /// The longest time in which a client found nobody to take a push.
+    /// The longest time that a push took, including retries.
     pub fn longest(&self) -> Duration {
         self.writers.iter().map(|written| written.lock().unwrap().longest).max().unwrap_or_default()
     }
@@ -159,12 +159,12 @@ impl Ledger {
         self.answers.lock().unwrap().clone()
     }
 
-    /// Promises that were not kept.
+    /// Violated guarantees.
     pub fn broken(&self) -> Vec<String> {
         self.broken.lock().unwrap().clone()
     }
 
-    /// Notes a promise that was not kept.
+    /// Records a violated guarantee.
     pub fn accuse(&self, what: String) {
         let mut broken = self.broken.lock().unwrap();
         if broken.len() < BROKEN_MAX {
@@ -173,7 +173,7 @@ impl Ledger {
         }
     }
 
-    /// Asks a querier for all lines, and gives whether it says of no answer that some may be missing. What is missing all the same is a broken promise.
+    /// Queries all lines and returns whether no result was marked incomplete. Lines missing without a warning are a violation.
     pub fn is_whole(&self, querier: &str) -> bool {
         let querier = Client::with_limit(querier, Some(PATIENCE));
         let sent = self.writers.iter().flat_map(|written| written.lock().unwrap().sent.first().copied()).min();
@@ -183,7 +183,7 @@ impl Ledger {
             && self.check_count(&querier, first - SPAN_NS, now) == Some(Kind::Whole)
     }
 
-    /// An answer has all lines that were acknowledged before it was asked for, each once, or says that it may not.
+    /// Checks that a result has each previously acknowledged line exactly once, unless it is marked incomplete.
     fn check_lines(&self, querier: &Client, span: Range<i64>) -> Option<Kind> {
         let before = self.numbers(&span, |written| written.acknowledged);
         let (start, end) = (span.start.to_string(), span.end.to_string());
@@ -211,7 +211,7 @@ impl Ledger {
         Some(kind)
     }
 
-    /// The number of lines behind `start` up to `end` is that of all that were acknowledged, or the answer says that it may not be.
+    /// Checks the count of lines after `start` and up to `end` against the acknowledged ones, unless the result is marked incomplete.
     fn check_count(&self, querier: &Client, start: i64, end: i64) -> Option<Kind> {
         let seconds = ((end - start) / 1_000_000_000).max(1);
         let span = end - seconds * 1_000_000_000 + 1..end + 1;
@@ -227,7 +227,7 @@ impl Ledger {
         Some(kind)
     }
 
-    /// By client, the numbers of its lines in a span, of the first so many.
+    /// For each client, the numbers of its lines in `span`, among the first `count`.
     fn numbers(&self, span: &Range<i64>, count: impl Fn(&Written) -> usize) -> Vec<Range<usize>> {
         let within = |written: &Mutex<Written>| {
             let written = written.lock().unwrap();

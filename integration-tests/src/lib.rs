@@ -48,7 +48,7 @@ pub use wires::{Cut, Harm, Way, Wires};
 
 use std::path::PathBuf;
 
-/// A configuration in which no rate stands in the way and old entries are taken.
+/// A configuration with high rate limits that accepts old entries.
 pub const GENEROUS: &str = "\
 limits_config:
   ingestion_rate_mb: 1000
@@ -66,7 +66,7 @@ pub fn skald_binary() -> PathBuf {
 /// Any binary of this build.
 pub fn binary(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    // Tests lie in `deps`, the binaries in the folder above.
+    // Tests are in `deps`, and the binaries in its parent.
     let found = test.ancestors().skip(1).take(2).map(|folder| folder.join(name)).find(|path| path.is_file());
     found.unwrap_or_else(|| panic!("no {name} binary beside {}: build it with `cargo build --bin {name}`", test.display()))
 }

@@ -1,4 +1,4 @@
-//! Pushes of unique lines, and whether all of them are there.
+//! Pushes unique lines and checks that all are stored.
 
 use crate::{GENEROUS, Server, entries, now_ns, push_body};
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ pub fn unlimited() -> String {
     format!("{GENEROUS}  max_entries_limit_per_query: 0\n")
 }
 
-/// Everything in the streams of `job`, by line. Lines are unique, so that one that comes twice is seen.
+/// All lines in the streams of `job`. They are unique, so duplicates are detected.
 #[track_caller]
 pub fn lines(server: &Server, job: &str, start: i64) -> BTreeSet<String> {
     let answer = select_all(server, &format!("{{job=\"{job}\"}}"), start);
@@ -55,7 +55,7 @@ pub fn push_until_gone(server: &Server, round: usize, at: impl Fn(usize) + Sync)
                             acknowledged.lock().unwrap().extend(new.into_iter().map(|(_, line)| line));
                             at(batches.fetch_add(1, Ordering::SeqCst) + 1);
                         }
-                        // A process that stops refuses before it is gone.
+                        // A process that is shutting down rejects pushes before it exits.
                         Ok(answer) => assert_eq!(answer.status, 503, "{}", answer.text()),
                         Err(_) => return,
                     }

@@ -1,10 +1,10 @@
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Ports tried: below those that the system gives to clients, so that nobody takes one while nothing listens there.
+/// Ports below the ephemeral range, so that no outgoing connection takes one while its server is down.
 const PORTS: std::ops::Range<u16> = 23_000..30_000;
 
-/// Listens on a port of the loopback interface that stays free while its server is away.
+/// Listens on a loopback port that stays free while its server is down.
 pub(crate) fn listen() -> TcpListener {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     let count = usize::from(PORTS.end - PORTS.start);

@@ -1,7 +1,7 @@
 use std::path::Path;
 use std::process::Command;
 
-/// A script of `integration-tests/python`, with the packages of OpenTelemetry, which are installed when they are not there.
+/// A command for a script in `integration-tests/python`. Installs the OpenTelemetry packages if needed.
 #[track_caller]
 pub fn python(script: &str) -> Command {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 /// How long anything may take before a test gives up on it. Generous: no test measures time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Waits until `probe` gives something.
+/// Polls until `probe` returns a value.
 #[track_caller]
 pub fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
@@ -24,7 +24,7 @@ pub fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// One `skald serve`, or another server, its directory and its addresses. Killed and removed with the value.
+/// A `skald serve` or other server process, with its directory and addresses. Killed and removed on drop.
 #[derive(Debug)]
 pub struct Server {
     program: &'static str,
@@ -32,9 +32,9 @@ pub struct Server {
     child: Option<Child>,
     environment: Vec<(String, String)>,
     starts: usize,
-    /// Folder with programs of an earlier release, with which every other start is done, the first too.
+    /// A directory with an earlier release's binaries, used for the first start and every second one after it.
     earlier: Option<PathBuf>,
-    /// Of HTTP and gRPC; 0 for any that is free.
+    /// The HTTP and gRPC ports; 0 picks a free one.
     ports: [u16; 2],
     client: Client,
     grpc: String,
@@ -66,24 +66,24 @@ impl Server {
         }
     }
 
-    /// Another program than `skald`, of one role.
+    /// Runs a single-role binary instead of `skald`.
     pub fn of(mut self, program: &'static str) -> Self {
         self.program = program;
         self
     }
 
-    /// With an environment variable, of which the process has no others.
+    /// Sets an environment variable. The process inherits none.
     pub fn variable(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Starts in turn with the program of an earlier release, which lies in `folder`, and with today's.
+    /// Alternates between the earlier release's binary in `folder` and the current one at each start.
     pub(crate) fn take_turns(&mut self, folder: &Path) {
         self.earlier = Some(folder.to_owned());
     }
 
-    /// On the same ports at every start, for clients that wait for it.
+    /// Keeps the same ports across restarts, so that clients can reconnect.
     pub fn on_one_port(mut self) -> Self {
         self.ports = [free_port(), free_port()];
         let [http, grpc] = self.ports;
@@ -98,7 +98,7 @@ impl Server {
         id.unwrap_or(self.program).to_owned()
     }
 
-    /// Of the process, which runs.
+    /// Panics if the process is not running.
     pub fn pid(&self) -> u32 {
         self.child.as_ref().expect("it runs").id()
     }
@@ -112,14 +112,14 @@ impl Server {
         self.ports[1]
     }
 
-    /// Starts the process, which must not run, and waits until it is ready.
+    /// Starts the stopped process and waits until it is ready.
     #[track_caller]
     pub fn restart(&mut self) {
         self.begin();
         self.wait_until_ready();
     }
 
-    /// Starts the process, which must not run, and waits until it listens.
+    /// Starts the stopped process and waits until it listens.
     #[track_caller]
     pub fn begin(&mut self) {
         self.spawn();
@@ -139,14 +139,14 @@ impl Server {
         until("ready", || (self.get("/ready").status == 200).then_some(()));
     }
 
-    /// Starts the process, which must not run, and waits for nothing.
+    /// Starts the stopped process without waiting.
     pub fn spawn(&mut self) {
         assert!(self.child.is_none(), "runs already");
         self.starts += 1;
         let log = File::create(self.log_path()).unwrap();
         let earlier = self.earlier.as_ref().filter(|_| self.starts % 2 == 1);
         let mut command = Command::new(earlier.map_or_else(|| binary(self.program), |folder| folder.join(self.program)));
-        // Ctrl-C in a terminal is for whoever started it.
+        // Use a separate process group, so that Ctrl-C only reaches the parent.
         command
             .process_group(0)
             .env_clear()
@@ -158,7 +158,7 @@ impl Server {
         self.child = Some(command.spawn().unwrap());
     }
 
-    /// Starts the process, expects it to end by itself without success, and gives its log.
+    /// Starts the process, expects it to fail and returns its log.
     #[track_caller]
     pub fn fails(&mut self) -> String {
         self.spawn();
@@ -176,7 +176,7 @@ impl Server {
         command.into_iter().chain([format!("--config={config}"), format!("--data-dir={data_dir}")]).chain(addresses).collect()
     }
 
-    /// Kills the process, by SIGKILL, and waits until it is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) {
         let mut child = self.child.take().expect("it runs");
         child.kill().unwrap();
@@ -189,7 +189,7 @@ impl Server {
         assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
     }
 
-    /// Asks the process to stop, by SIGTERM, and waits until it has.
+    /// Sends SIGTERM and waits for the exit.
     #[track_caller]
     pub fn terminate(&mut self) -> ExitStatus {
         self.signal("-TERM");
@@ -203,7 +203,7 @@ impl Server {
         until("it ends", || child.try_wait().unwrap())
     }
 
-    /// Whether the process runs. It may have ended by itself, and can be started again then.
+    /// Whether the process is running. If it has exited, it can be restarted afterwards.
     pub fn is_running(&mut self) -> bool {
         let is_running = self.child.as_mut().is_some_and(|child| child.try_wait().unwrap().is_none());
         if !is_running {
@@ -212,7 +212,7 @@ impl Server {
         is_running
     }
 
-    /// Leaves the folder where it is, for whoever wants to know what happened.
+    /// Keeps the directory for debugging.
     pub fn keep(&mut self) {
         self.folder.disable_cleanup(true);
     }
@@ -222,12 +222,11 @@ impl Server {
         self.folder.path()
     }
 
-    /// The data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.path().join("data")
     }
 
-    /// What the process that was started last wrote to standard error.
+    /// Standard error of the latest run.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log_path()).unwrap()).into_owned()
     }
@@ -236,12 +235,12 @@ impl Server {
         self.path().join(format!("log.{}", self.starts))
     }
 
-    /// Where its HTTP port is: `http://127.0.0.1:…`.
+    /// The HTTP address: `http://127.0.0.1:…`.
     pub fn address(&self) -> &str {
         self.client.base()
     }
 
-    /// Where its gRPC port is: `127.0.0.1:…`.
+    /// The gRPC address: `127.0.0.1:…`.
     pub fn grpc_address(&self) -> &str {
         &self.grpc
     }
@@ -276,10 +275,10 @@ impl Server {
         self.call("POST", path, headers, body).unwrap()
     }
 
-    /// A request of any method; may meet a server that is gone.
+    /// Sends a request with any method. The server may be down.
     ///
     /// # Errors
-    /// No answer.
+    /// The server did not respond.
     pub fn call(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Answer, ureq::Error> {
         self.client.call(method, path, headers, body)
     }
@@ -357,7 +356,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // It may have ended by itself; there is nothing more to do about it.
+            // It may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -3,7 +3,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A file system of its own in memory, which a test can fill. Unmounted with the value.
+/// A small tmpfs that a test can fill. Unmounted on drop.
 pub(crate) struct SmallDisk {
     folder: PathBuf,
 }
@@ -11,7 +11,7 @@ pub(crate) struct SmallDisk {
 const SIZE: u64 = 384 << 20;
 
 impl SmallDisk {
-    /// Mounts it at `folder`. None where that is not allowed.
+    /// Mounts it at `folder`. Returns `None` if mounting is not permitted.
     pub(crate) fn mount(folder: &Path) -> Option<Self> {
         std::fs::create_dir_all(folder).unwrap();
         let mut mount = Command::new("mount");
@@ -24,13 +24,13 @@ impl SmallDisk {
     pub(crate) fn fill(&self, free: u64) {
         let mut file = File::create(self.filler()).unwrap();
         let zeros = vec![0; 1 << 20];
-        // It ends where the disk does.
+        // Write until the disk is full.
         while file.write_all(&zeros).is_ok() {}
         let len = file.metadata().unwrap().len();
         file.set_len(len.saturating_sub(free)).unwrap();
     }
 
-    /// Takes back what [`SmallDisk::fill`] took.
+    /// Undoes [`SmallDisk::fill`].
     pub(crate) fn free(&self) {
         // The disk may have been emptied since.
         let _ = std::fs::remove_file(self.filler());

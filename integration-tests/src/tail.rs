@@ -27,7 +27,7 @@ pub enum Frame {
     Ping,
     /// A close frame: code and reason.
     Closed(u16, String),
-    /// The end of the connection without one.
+    /// The connection ended without a close frame.
     Lost,
 }
 
@@ -54,10 +54,10 @@ impl Tail {
         Self::connect(server.address(), path, params, headers).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Opens a tail of a server that may be gone.
+    /// Opens a tail. The server may be down.
     ///
     /// # Errors
-    /// Why there is none.
+    /// The connection or the handshake failed.
     pub fn connect(address: &str, path: &str, params: &[(&str, &str)], headers: &[(&str, &str)]) -> Result<Self, Box<dyn Error>> {
         let host = address.strip_prefix("http://").unwrap();
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(params).finish();
@@ -71,7 +71,6 @@ impl Tail {
         Ok(Tail { socket })
     }
 
-    /// The next frame.
     #[track_caller]
     pub fn frame(&mut self) -> Frame {
         match self.socket.read() {
@@ -92,7 +91,6 @@ impl Tail {
         }
     }
 
-    /// The next message.
     #[track_caller]
     pub fn message(&mut self) -> Value {
         let begun = Instant::now();
@@ -118,7 +116,7 @@ impl Tail {
         entries
     }
 
-    /// What the server closes with, whatever it sends before.
+    /// Skips messages until the close frame, and returns its code and reason.
     #[track_caller]
     pub fn closed(&mut self) -> (u16, String) {
         let begun = Instant::now();
@@ -132,7 +130,7 @@ impl Tail {
         panic!("it was not closed");
     }
 
-    /// Says goodbye, and waits for the server to do so.
+    /// Sends a close frame and waits for the server's.
     #[track_caller]
     pub fn leave(mut self) {
         self.socket.close(None).unwrap();
@@ -153,7 +151,7 @@ pub fn tailed(message: &Value) -> Vec<Tailed> {
     streams.iter().map(entry).collect()
 }
 
-/// A port that stays the same while the server behind it is another one.
+/// A fixed port that forwards to a replaceable server.
 pub struct Forwarder {
     address: String,
     target: Arc<Mutex<String>>,
@@ -169,7 +167,7 @@ impl Forwarder {
         std::thread::spawn(move || {
             for from in listener.incoming().flatten() {
                 let target = of_thread.lock().unwrap().clone();
-                // Where nobody listens the client finds a closed connection.
+                // If the server is down, the client sees a closed connection.
                 let Ok(to) = TcpStream::connect(target) else { continue };
                 for (mut from, mut to) in [(from.try_clone().unwrap(), to.try_clone().unwrap()), (to, from)] {
                     std::thread::spawn(move || {
@@ -198,7 +196,7 @@ impl Forwarder {
 }
 
 impl Server {
-    /// Waits until so many live tails run.
+    /// Waits until `count` live tails are active.
     #[track_caller]
     pub fn wait_for_tails(&self, count: usize) {
         until("tails", || (self.metric("skald_querier_tail_active") == count as f64).then_some(()));

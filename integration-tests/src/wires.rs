@@ -1,4 +1,4 @@
-//! What lies between the processes of a cluster, and can be cut.
+//! TCP proxies between a cluster's processes, for injecting network faults.
 
 use std::fmt::Display;
 use std::io;
@@ -11,18 +11,18 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-/// What becomes of a connection.
+/// A network fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Harm {
-    /// It is closed, and new ones are at once.
+    /// Closes existing and new connections.
     Refuse,
-    /// It stays, and nothing comes through.
+    /// Keeps connections open but forwards nothing.
     Hold(Way),
-    /// Each piece comes so much later.
+    /// Delays each chunk.
     Slow(Way, Duration),
 }
 
-/// Which direction of a connection is harmed.
+/// The direction that a fault affects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
     Both,
@@ -32,17 +32,17 @@ pub enum Way {
     Back,
 }
 
-/// Harm to connections to one port.
+/// A fault on the connections to one port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cut {
-    /// Process that connects; everybody's connections where there is none.
+    /// The pid of the connecting process; `None` affects all.
     pub client: Option<u32>,
     /// Port of the server.
     pub port: u16,
     pub harm: Harm,
 }
 
-/// Passes TCP on from ports of [`Wires::HOST`] to the same ports of 127.0.0.1, until cut.
+/// Forwards TCP from ports of [`Wires::HOST`] to the same ports of 127.0.0.1, subject to faults.
 pub struct Wires {
     runtime: Runtime,
     shared: Arc<Mutex<Shared>>,
@@ -68,10 +68,10 @@ impl Default for Wires {
 }
 
 impl Wires {
-    /// Another address of the loopback interface: what is told to others in the place of 127.0.0.1.
+    /// A second loopback address, advertised instead of 127.0.0.1.
     pub const HOST: &str = "127.0.0.2";
 
-    /// Passes on what comes to this port.
+    /// Starts forwarding this port.
     #[track_caller]
     pub fn lay(&self, port: u16) {
         let listener = self.runtime.block_on(TcpListener::bind((Self::HOST, port))).unwrap();
@@ -79,13 +79,13 @@ impl Wires {
         self.runtime.spawn(async move {
             while let Ok((client, from)) = listener.accept().await {
                 let harm = shared.lock().unwrap().connect(from, port);
-                // A connection that breaks is what this is for.
+                // Broken connections are expected here.
                 tokio::spawn(async move { drop(carry(client, port, harm).await) });
             }
         });
     }
 
-    /// These harms are done from now on, and no others.
+    /// Replaces the active faults.
     pub fn cut(&self, cuts: Vec<Cut>) {
         let mut shared = self.shared.lock().unwrap();
         shared.cuts = cuts;
@@ -130,7 +130,7 @@ async fn carry(client: TcpStream, port: u16, mut harm: watch::Receiver<Option<Ha
     let harms = harm.clone();
     let carry = async move {
         let server = TcpStream::connect(("127.0.0.1", port)).await?;
-        // Small messages are not to wait for each other here.
+        // The proxy must not delay small messages.
         [&client, &server].into_iter().try_for_each(|stream| stream.set_nodelay(true))?;
         let ((from_client, to_client), (from_server, to_server)) = (client.into_split(), server.into_split());
         tokio::try_join!(pass(from_client, to_server, harms.clone(), Way::There), pass(from_server, to_client, harms, Way::Back))
@@ -159,7 +159,7 @@ async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut harm: watch::
     }
 }
 
-/// Whether a process has the connection that comes from this address.
+/// Whether process `pid` owns the connection from this address.
 fn is_of(pid: u32, client: SocketAddr) -> bool {
     let SocketAddr::V4(client) = client else { return false };
     let address = format!("{:08X}:{:04X}", u32::from_le_bytes(client.ip().octets()), client.port());

@@ -137,7 +137,7 @@ fn labels_values_series_and_statistics_are_listed() {
         assert_eq!(list("labels", &[]), ["app", "env", "service_name"], "{when}");
         assert_eq!(list("label/app/values", &[]), ["db", "web"], "{when}");
         assert_eq!(list("label/app/values", &[("query", "{app=~\"w.*\"}")]), ["web"], "{when}");
-        // Loki leaves out a list of nothing; either is understood.
+        // Loki omits an empty list; both forms are accepted.
         let nothing = ask("label/__stream_shard__/values", &[]).json();
         assert!(matches!(nothing.get("data"), None | Some(Value::Array(_))) && nothing["data"].get(0).is_none(), "{nothing}");
         let mut series = ask("series", &[("match[]", "{app=\"web\"}"), ("match[]", "{app=\"db\"}")]).json();
@@ -274,14 +274,14 @@ fn tenants_are_required_when_configured_and_never_see_each_other() {
         let status = server.ask_with(QUERY_RANGE, &window, &[("x-scope-orgid", bad)]).status;
         assert!((400..500).contains(&status), "{bad:?}: {status}");
     }
-    // Without tenants the header means nothing.
+    // Without multi-tenancy the header is ignored.
     let open = Server::start(GENEROUS);
     open.push("red", &push_body(&[("app", "same")], &[(now, "of all")]));
     assert_eq!(entries(&open.ask(QUERY_RANGE, &window).json()).len(), 1);
     assert_eq!(entries(&open.ask_with(QUERY_RANGE, &window, &[("x-scope-orgid", "blue")]).json()).len(), 1);
 }
 
-/// The head and the body of an answer, as they come.
+/// The raw head and body of a response.
 fn raw_get(server: &Server, path: &str, header: &str) -> (String, Vec<u8>) {
     let address = server.address().strip_prefix("http://").unwrap();
     let mut socket = TcpStream::connect(address).unwrap();

@@ -1,4 +1,4 @@
-//! Clients that vanish, stop or ask in their own way, on real sockets.
+//! Clients that disappear, stall or send unusual requests, on real sockets.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes")]
 
 use integration_tests::{Server, now_ns, until};
@@ -51,7 +51,7 @@ fn a_client_of_http_2_that_does_not_answer_is_taken_for_gone() {
     for address in [server.address(), server.grpc_address()] {
         let mut vanished = connect(address);
         vanished.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        // An empty frame of settings follows the preface; pings stay without an answer.
+        // Send the preface and an empty SETTINGS frame, then ignore pings.
         vanished.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").unwrap();
         vanished.read_to_end(&mut Vec::new()).unwrap();
     }
@@ -70,7 +70,7 @@ fn pushes_that_stop_in_the_middle_give_way_and_do_not_keep_a_server_that_stops()
         until("all that was sent is in flight", || (server.metric("skald_distributor_inflight_bytes") == in_flight).then_some(()));
         socket
     };
-    // The first has been without progress for longer, so it is the one that gives way.
+    // The first has stalled for longer, so it is evicted.
     let (mut first, _second) = (stop_in_the_middle(800_000.0), stop_in_the_middle(1_600_000.0));
     let body = format!("{}{{\"streams\":[{{\"stream\":{{\"a\":\"b\"}},\"values\":[[\"{}\",\"x\"]]}}]}}", " ".repeat(700_000), now_ns());
     until("a push is taken", || {

@@ -70,7 +70,7 @@ fn no_acknowledged_line_is_lost_or_missed_whatever_fails() {
 fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     let Some(mut cluster) = Cluster::start(&format!("auth_enabled: false\n{GENEROUS}")) else { return };
     let push = |cluster: &Cluster, line: &str| cluster.distributors[0].push("", &push_body(&[("job", "chaos")], &[(now_ns(), line)]));
-    // An answer may be marked for a moment, until the querier hears of a change.
+    // A result may be marked incomplete until the querier learns of a change.
     let expect = |cluster: &Cluster, want: &[&str]| {
         until(&format!("{want:?} is the whole answer"), || {
             let (mut lines, is_marked) = found(cluster.queriers[0].address())?;
@@ -81,7 +81,7 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     };
     wait_until_whole(&cluster);
     push(&cluster, "a");
-    // An empty disk in the place of one that held entries.
+    // Replace a disk that held entries with an empty one.
     cluster.ingesters[2].kill();
     std::fs::remove_dir_all(cluster.ingesters[2].data_dir()).unwrap();
     cluster.ingesters[2].restart();
@@ -94,7 +94,7 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     assert!(leaving.terminate().success());
     until("it has left", || (active(&cluster).len() == 2).then_some(()));
     expect(&cluster, &["a", "b"]);
-    // One URL is enough: queriers pass pushes on.
+    // One URL is enough: queriers forward pushes.
     cluster.queriers[1].push("", &push_body(&[("job", "chaos")], &[(now_ns(), "c")]));
     expect(&cluster, &["a", "b", "c"]);
     let start = now_ns() / 1_000_000_000 - 3600;
@@ -117,11 +117,11 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     assert!(alone.fails().contains("is that of a cluster"), "one process alone does not use what a cluster shares");
     cluster.etcd.stop();
     push(&cluster, "d");
-    // It has the ring that it had last.
+    // It uses its last known ring.
     cluster.queriers[0].kill();
     cluster.queriers[0].restart();
     expect(&cluster, &["a", "c", "d"]);
-    // One that never had any asks the others.
+    // A process that never had a ring gets it from its peers.
     let peers: Vec<&str> = cluster.ingesters.iter().map(|server| server.address().trim_start_matches("http://")).collect();
     let ring = format!("{{endpoints: ['{}'], instance_addr: 127.0.0.1, peers: {peers:?}}}", cluster.etcd.endpoint());
     let mut late = Server::stopped(&format!("auth_enabled: false\nring: {ring}\n{GENEROUS}")).of("skald-distributor");

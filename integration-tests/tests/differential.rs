@@ -1,4 +1,4 @@
-//! Two servers with the same entries answer alike, whatever lies in memory and what on disk; a difference between them is found.
+//! Two servers with the same entries return the same results from memory and from disk, and any difference is detected.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and files")]
 
 use integration_tests::{GENEROUS, Server, push_body};
@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 const START: i64 = 1_768_435_200_000_000_000;
 const SECOND_NS: i64 = 1_000_000_000;
 
-/// The questions, as both kinds of files have them.
+/// The queries, in both file formats.
 const LINES: &str = r#"
 {"name":"lines","path":"/loki/api/v1/query_range","params":{"query":"{app=~\".+\"}","limit":"5000","direction":"forward"}}
 {"name":"categorised","path":"/loki/api/v1/query_range","params":[["query","{app=\"b\"} | logfmt"],["limit","50"]],"headers":{"X-Loki-Response-Encoding-Flags":"categorize-labels"}}

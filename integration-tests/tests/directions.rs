@@ -4,13 +4,13 @@
 use serde_json::Value;
 use std::process::Command;
 
-/// How far a crate is from the values; it may depend on what is nearer.
+/// A crate's layer. It may depend on lower layers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Layer {
     Values,
     Pure,
     Mechanism,
-    /// What several services do in the same way.
+    /// Logic shared by several services.
     Shared,
     Service,
     /// Builds the services of a process.
@@ -35,7 +35,7 @@ fn layer(name: &str) -> Layer {
     }
 }
 
-/// Crates with a runtime, a socket, a file, a wall clock, randomness or logging; what they are named may be the beginning.
+/// Names or name prefixes of crates with a runtime, sockets, files, a wall clock, randomness or logging.
 const IMPURE: [&str; 17] = [
     "async-std",
     "axum",
@@ -56,26 +56,26 @@ const IMPURE: [&str; 17] = [
     "ureq",
 ];
 
-/// What tokio may be to a pure crate: its traits.
+/// The tokio features that a pure crate may use, for their traits.
 const TOKIO_FEATURES: [&str; 2] = ["io-util", "sync"];
 
-/// The one dependency that a rule allows, or why it is not.
+/// Checks one dependency against the rules.
 fn check(from: &str, to: &str, is_dev: bool) -> Result<(), String> {
     let (upper, lower) = (layer(from), layer(to));
     let allowed = match (upper, lower) {
         (Layer::Test, Layer::Test) => true,
         (_, Layer::Test) => is_dev,
-        // Tests of what is real by nature, such as a Kubernetes client, run on the real seams.
+        // Tests of code that cannot be simulated, such as the Kubernetes client, use the real seams.
         (Layer::Mechanism, Layer::Mechanism) if is_dev && to == "skald-runtime" => true,
         (Layer::Mechanism, Layer::Mechanism) => to == "skald-config" || (from == "skald-rpc" && matches!(to, "skald-proto" | "skald-ring")),
-        // Stages speak Go's regexes, LogQL's selectors and templates.
+        // Stages use Go regexes and LogQL's selectors and templates.
         (Layer::Pure, Layer::Pure) => from == "skald-pipeline" && to == "skald-logql",
         _ => upper > lower,
     };
     if allowed { Ok(()) } else { Err(format!("{from} ({upper:?}) depends on {to} ({lower:?})")) }
 }
 
-/// Name, names of the dependencies with whether they are only for tests, and their features.
+/// Each package's name and dependencies, with their dev flag and features.
 fn packages() -> Vec<(String, Vec<(String, bool, Vec<String>)>)> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     let arguments = ["metadata", "--offline", "--no-deps", "--format-version=1"];

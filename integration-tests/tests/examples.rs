@@ -1,5 +1,5 @@
-//! Small worked examples of the query language, end to end: each is pushed, asked and answered from memory, and once more from data objects.
-//! They lie in `examples/`, a JSON object on each line.
+//! Small end-to-end LogQL examples. Each is pushed, then queried from memory and again from data objects. They are in `examples/`, one JSON
+//! object per line.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on a real process and files")]
 
 use integration_tests::{Answer, GENEROUS, Server};

@@ -19,7 +19,7 @@ fn acknowledged_entries_survive_kills_under_load_and_come_once() {
     for round in 0..3 {
         let at = |batches| match batches {
             40 => drop(server.call("POST", "/flush", &[], b"")),
-            // In the second round right into the flush.
+            // In the second round, kill it during the flush.
             41 if round == 1 => server.signal("-KILL"),
             90 if round != 1 => server.signal("-KILL"),
             _ => {}
@@ -58,7 +58,7 @@ fn sigterm_under_load_stops_in_order_and_loses_nothing() {
     check_acknowledged(&server, &acknowledged, start, "after SIGTERM");
 }
 
-/// Runs `skald serve` where it must refuse to start; gives the code and what it says.
+/// Runs `skald serve`, which must refuse to start, and checks its exit code and messages.
 #[track_caller]
 fn refused(arguments: &[String], code: i32, says: &[&str]) -> Ran {
     let ran = run_skald(arguments);
@@ -171,7 +171,7 @@ fn only_object(data: &Path) -> std::path::PathBuf {
     only_file_below(&data.join("objects/fake"))
 }
 
-/// Text that does not compress to nothing, the same each time.
+/// Deterministic text that compresses poorly.
 fn noise(seed: u64, len: usize) -> String {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let mut next = || {
@@ -185,7 +185,7 @@ fn noise(seed: u64, len: usize) -> String {
 
 #[test]
 fn a_damaged_block_costs_its_rows_and_the_answer_says_so() {
-    // Of one day, whatever the hour: there is one object.
+    // Keep all entries within one day at any hour, so that there is one object.
     let start = (now_ns() - HOUR_NS) / MINUTE_NS * MINUTE_NS;
     let mut server = Server::start(&unlimited());
     let all: Vec<(i64, String)> = (0..24_000).map(|i| (start + i * 1_000_000, format!("entry {i:05} {}", noise(i as u64, 140)))).collect();
@@ -218,7 +218,7 @@ fn a_damaged_block_costs_its_rows_and_the_answer_says_so() {
 
     let count = server.ask("/loki/api/v1/query", &[("query", "sum(count_over_time({job=\"blocks\"} |= \"entry\" [2h]))")]).json();
     assert!(count["warnings"].to_string().contains(&name), "{count}");
-    // Lines are searched block by block, so that a count may leave out the block of which the select found a part.
+    // Lines are searched block by block, so the count may skip a whole block that the select partly read.
     let uncounted = all.len() - integration_tests::vector_values(&count)[0] as usize;
     assert!((missing.len()..=(1 << 20) / all[0].1.len()).contains(&uncounted), "{uncounted} of {} are not counted", all.len());
 

@@ -9,7 +9,7 @@ use regex::Regex;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Substrings asked of every file, beside some of its own.
+/// Substrings searched for in every file, in addition to some from the file itself.
 const NEEDLES: [&str; 12] =
     ["error", "ERROR", " ", "a", "10.", "the same line again", "\r", "\t", "ошибка", "ß", "\u{fffd}", "no such text"];
 
@@ -71,7 +71,7 @@ fn quoted(text: &str) -> String {
     serde_json::to_string(text).unwrap()
 }
 
-/// What `grep` itself counts, where there is one.
+/// The count from `grep`, if it is installed.
 fn grep(arguments: &[&str], path: &Path) -> Option<usize> {
     let output = Command::new("grep").env("LC_ALL", "C").arg("-a").args(arguments).arg(path).output().ok()?;
     Some(String::from_utf8(output.stdout).unwrap().trim().parse().unwrap())
@@ -116,7 +116,7 @@ fn printed(lines: &[impl AsRef<str>]) -> String {
     lines.iter().flat_map(|line| [line.as_ref(), "\n"]).collect()
 }
 
-/// Everything that is asked of one file, however the server holds it at the time.
+/// Runs all checks for one file, wherever the server currently stores it.
 #[track_caller]
 fn check(server: &Server, file: &LogFile, when: &str) {
     let selector = file.selector();
@@ -178,7 +178,7 @@ fn lines_and_counts_of_the_samples_are_those_of_the_files() {
     let mut files = log_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("samples"));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("long.log");
-    // Of several frames, and near the longest that is taken.
+    // A line that spans several frames and is close to the size limit.
     let long: String = (0_u64..25_000).map(|i| format!("{:08x}. ", i * 2_654_435_761_u64 % 4_294_967_291)).collect();
     std::fs::write(&path, format!("before an error\n{long}x12345678 failed\n\nafter")).unwrap();
     files.push(LogFile::read(path));

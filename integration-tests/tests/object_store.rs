@@ -11,7 +11,7 @@ use std::time::Duration;
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
-/// Pushes `count` entries of the stream `job`, whose lines say who they are.
+/// Pushes `count` uniquely numbered entries to the stream `job`.
 #[track_caller]
 fn push(server: &Server, job: &str, part: &str, count: usize) {
     let now = now_ns();
@@ -165,7 +165,7 @@ fn a_store_that_changes_bytes_never_changes_an_answer() {
     assert!(missing > 0, "no byte was changed that mattered");
 }
 
-/// Numbers that follow from a seed.
+/// A seeded xorshift generator.
 fn random(state: &mut u64) -> usize {
     *state ^= *state << 13;
     *state ^= *state >> 7;
@@ -173,7 +173,7 @@ fn random(state: &mut u64) -> usize {
     *state as usize
 }
 
-/// Kills the process at a moment of its own for each seed, while the store comes and goes.
+/// Kills the process at a time chosen by the seed, while the store fails intermittently.
 fn check_kills(seed: u64) {
     let folder = format!("kills-{seed}");
     let (start, proxy) = (now_ns() - HOUR_NS, proxy());
@@ -256,7 +256,7 @@ fn a_fresh_machine_waits_for_the_owner_and_is_refused_while_it_lives() {
     assert!(log.contains("the object store is in use:") && log.contains("owns it and is alive"), "{log}");
     assert_eq!(lines(&first, "owned", start).len(), 100);
 
-    // The queue of a process that was killed is on its disk alone.
+    // A killed process's upload queue exists only on its disk.
     push(&first, "owned", "b", 100);
     first.kill();
     second.begin();
@@ -268,7 +268,7 @@ fn a_fresh_machine_waits_for_the_owner_and_is_refused_while_it_lives() {
     let refused = second.post("/loki/api/v1/push", &[("content-type", "application/json")], b"{\"streams\":[]}");
     assert_eq!(refused.status, 503, "{}", refused.text());
     second.kill();
-    // Nobody uses the bucket now: an operator may say so.
+    // The bucket is unused now, so an operator may remove the ownership record.
     let bucket = Bucket::of("owned");
     bucket.delete(&bucket.names("~owner/"));
     second.restart();
@@ -297,7 +297,7 @@ fn a_data_directory_of_local_files_uploads_itself() {
     assert_eq!(lines(&server, "moved", start).len(), 400);
 }
 
-/// Starts a process on a store with `fault`, which passes.
+/// Starts a process while the store has a temporary `fault`.
 fn check_late(folder: &str, fault: Fault) {
     let proxy = proxy();
     proxy.set(fault);

@@ -32,7 +32,7 @@ fn server() -> Server {
         let at = ((START + second) * 1_000_000_000).to_string();
         values.extend(lines(second).into_iter().map(|line| json!([at, line])));
     }
-    // The rare ones are no patterns.
+    // Rare lines form no pattern.
     values.extend((0..29).map(|n| json!([((START + n) * 1_000_000_000).to_string(), format!("rarely seen, {n}")])));
     for (app, values) in [("one", &values[..values.len() / 2]), ("two", &values[values.len() / 2..])] {
         server.push("", &json!({"streams": [{"stream": {"app": app}, "values": values}]}).to_string());

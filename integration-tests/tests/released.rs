@@ -1,4 +1,4 @@
-//! What released versions stored opens whole. See `released/README.md`.
+//! Data stored by released versions stays fully readable. See `released/README.md`.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and files")]
 
 use integration_tests::golden::{Rules, Verdict, compare};
@@ -26,7 +26,7 @@ fn copy_of(release: &str) -> Server {
     server
 }
 
-/// Asks all questions and compares all answers before it fails.
+/// Runs all queries and reports all mismatches together.
 #[track_caller]
 fn check_answers(server: &Server, release: &str, when: &str) {
     let recorded = std::fs::read_to_string(folder(release).join("answers.jsonl")).unwrap();
@@ -89,7 +89,7 @@ fn a_released_agent_state_delivers_what_it_holds_once() {
             .zip(&servers)
             .map(|(name, server)| format!("{{name: {name}, url: '{}/loki/api/v1/push', batchwait: 50ms}}", server.address()))
             .collect();
-        // The state names files by whole paths: this one means the agent's working directory.
+        // The saved state has absolute paths. This one resolves to the agent's working directory.
         let labels = "{job: released, __path__: /proc/self/cwd/logs/*.log}";
         let mut agent = Agent::stopped(&format!(
             "clients: [{}]\nscrape_configs: [{{job_name: files, static_configs: [{{labels: {labels}}}]}}]\ntarget_config: {{sync_period: 200ms}}\n",
@@ -103,7 +103,7 @@ fn a_released_agent_state_delivers_what_it_holds_once() {
         std::fs::write(&log, &written).unwrap();
         let end = format!("app.log: \"{}\"", written.len());
         until("all is delivered", || agent.positions().contains(&end).then_some(()));
-        // What came twice would have come with another time, and so be stored twice.
+        // A line that was read twice would get a new timestamp and be stored twice.
         let want: Vec<&str> = written.lines().collect();
         for (server, first) in servers.iter().zip([200, 100]) {
             let found = lines(server);

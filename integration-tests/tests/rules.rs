@@ -9,7 +9,7 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// Alertmanager or Prometheus. Killed with the value.
+/// Alertmanager or Prometheus. Killed on drop.
 struct Other {
     command: Command,
     process: Child,
@@ -24,7 +24,7 @@ impl Drop for Other {
 }
 
 impl Other {
-    /// Nothing where it cannot be installed.
+    /// Returns `None` if it cannot be installed.
     fn start(script: &str, config: &str, more: &[&str]) -> Option<Self> {
         let installed = Command::new(format!("{}/../scripts/{script}", env!("CARGO_MANIFEST_DIR"))).output().unwrap();
         if !installed.status.success() {
@@ -61,7 +61,7 @@ impl Other {
         Client::new(&self.address).call("GET", path, &[], b"").ok().filter(|answer| answer.status == 200)
     }
 
-    /// Alerts that fire, of an Alertmanager.
+    /// The firing alerts of an Alertmanager.
     fn alerts(&self) -> Option<Vec<Value>> {
         self.get("/api/v2/alerts")?.json().as_array().cloned()
     }
@@ -123,7 +123,7 @@ fn recorded_series_arrive_though_nobody_took_them_for_a_while() {
     let found = until("the series is there", series);
     assert_eq!(found["metric"], serde_json::json!({"__name__": "shop:lines", "by": "skald", "cluster": "eu", "job": "shop"}));
     let signal = |name: &str| assert!(Command::new("kill").args([name, &prometheus.process.id().to_string()]).status().unwrap().success());
-    // Nobody takes samples for a while, in which the server dies.
+    // Kill the server while the receiver of samples is frozen.
     signal("-STOP");
     std::thread::sleep(Duration::from_secs(2));
     server.kill();

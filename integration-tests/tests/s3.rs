@@ -100,7 +100,7 @@ async fn lists_of_many_pages_are_whole_and_large_deletes_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_bodies_come_back_as_they_were() {
     let store = store("s3://logs/large").await;
-    // One put, and parts.
+    // A single put and a multipart upload.
     for len in [40 << 20, (128 << 20) + 12_345] {
         let body = body(len);
         store.put("t/a", body.clone()).await.unwrap();
@@ -118,7 +118,7 @@ async fn large_bodies_come_back_as_they_were() {
 async fn large_bodies_do_not_replace_what_has_their_name() {
     let store = store("s3://logs/large-if-absent").await;
     let (first, other) = (body((128 << 20) + 1), Bytes::from(vec![9; (128 << 20) + 1]));
-    // One after the other: this server does not look and place in one step when an upload of parts is completed, Amazon's does.
+    // Run these in sequence: unlike Amazon S3, this server's conditional completion of a multipart upload is not atomic.
     store.put_if_absent("t/a", first.clone()).await.unwrap();
     for body in [other, Bytes::from_static(b"small")] {
         let put = store.put_if_absent("t/a", body).await;
@@ -137,7 +137,7 @@ async fn wrong_settings_are_told_in_one_sentence() {
         "{failure}"
     );
 
-    // This server makes a bucket that is missing for the first put of someone who may do so.
+    // This server creates a missing bucket on the first authorised put.
     let missing = store("s3://no-such-bucket/x").await;
     let failures =
         [remote(missing.get_range("t/a", 0..1).await), remote(missing.get_range("t/a", 0..0).await), remote(missing.list("").await)];
@@ -146,7 +146,7 @@ async fn wrong_settings_are_told_in_one_sentence() {
         assert!(failure.to_string().contains("of 's3://no-such-bucket/x/") && failure.to_string().contains("the bucket does not exist"));
     }
 
-    // A port at which nobody listens.
+    // A port with no listener.
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let dead = connect("s3://logs/x", config(&format!("http://{free}")), S3Server::SECRET_KEY).await;
     let failure = remote(dead.put("t/a", Bytes::new()).await);

@@ -63,7 +63,7 @@ fn history_and_live_entries_come_once_and_without_a_gap_under_load() {
         for round in 1..=4 {
             until("more is pushed", || (batches.load(Ordering::SeqCst) >= round * 30).then_some(()));
             if round == 3 {
-                // Not waited for: what is pushed meanwhile is in memory again.
+                // Do not wait for the flush: entries pushed meanwhile are in memory again.
                 assert_eq!(server.post("/flush", &[], b"").status, 204);
             }
             for _ in 0..2 {
@@ -264,7 +264,7 @@ fn a_client_that_does_not_read_is_told_what_it_missed_and_delays_nobody() {
         assert_eq!(fast.entries(10).len(), 10);
         (dropped() > 0.0).then_some(())
     });
-    // Now it reads: what waited comes, and word of what did not.
+    // Now the client reads. It gets the buffered entries and a notice of the dropped ones.
     let (mut received, mut told) = (0, None);
     while told.is_none() {
         let message = slow.message();
@@ -369,7 +369,7 @@ fn the_command_line_says_why_there_is_no_tail() {
 
 #[test]
 fn dropped_entries_are_told_on_standard_error() {
-    // A server of the test's own: a real one drops nothing that is read.
+    // Use a fake server: a real one drops nothing while the client keeps reading.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     let seen = Arc::new(Mutex::new(String::new()));

@@ -1,4 +1,4 @@
-//! Traces of real processes, as a receiver made of OpenTelemetry's own parts gets them.
+//! Traces from real processes, collected by a receiver built from OpenTelemetry's own components.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests on real processes")]
 
 use integration_tests::{Cluster, GENEROUS, Server, form, now_ns, push_body, python, until};
@@ -8,7 +8,7 @@ use std::net::TcpListener;
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
 
-/// `python/trace_receiver.py`. Killed with the value.
+/// `python/trace_receiver.py`. Killed on drop.
 struct Receiver {
     process: Child,
     address: String,
@@ -33,7 +33,7 @@ impl Receiver {
         Receiver { process, address, spans }
     }
 
-    /// All spans of a trace, once there are so many.
+    /// Waits for `count` spans of a trace and returns all of them.
     #[track_caller]
     fn trace(&self, id: &str, count: usize) -> Vec<Value> {
         until(&format!("{count} spans of a trace"), || {
@@ -46,12 +46,12 @@ impl Receiver {
 
 const CALLER: &str = "00f067aa0ba902b7";
 
-/// What a caller that is traced says.
+/// The `traceparent` header of a traced caller.
 fn traced(trace: &str) -> String {
     format!("00-{trace}-{CALLER}-01")
 }
 
-/// The spans below `parent`, each as the process that it is of, its name, and the ingester that is called. Those of one parent in the order of the alphabet.
+/// The spans below `parent`, each with its process, name and the ingester it calls. Siblings are sorted alphabetically.
 fn tree(spans: &[Value], parent: &str) -> Vec<String> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let below = spans.iter().filter(|span| span["parent"] == parent);
@@ -59,7 +59,7 @@ fn tree(spans: &[Value], parent: &str) -> Vec<String> {
         .map(|span| {
             let (instance, service) = (text(&span["resource"]["service.instance.id"]), text(&span["resource"]["service.name"]));
             assert!(service == "skald" || instance.starts_with(service.strip_prefix("skald-").unwrap()), "{service} {instance}");
-            // Which of the distributors is asked is left to chance.
+            // The distributor is chosen at random.
             let process = if service == "skald-ingester" { instance } else { service };
             let line = format!("{process}: {} {}", text(&span["name"]), text(&span["attributes"]["replica"]));
             let rest = tree(spans, span["id"].as_str().unwrap()).into_iter().map(|line| format!("  {line}"));
@@ -75,7 +75,7 @@ fn of_each(lines: &str) -> String {
     (0..3).map(|number| lines.replace('#', &number.to_string())).collect()
 }
 
-/// Each process shows what it is asked, how those answer whom it asks, and what it takes.
+/// Checks that each process exports metrics for its requests, outgoing calls and resource use.
 #[track_caller]
 fn check_metrics(cluster: &Cluster) {
     let of_all = ["skald_request_duration_seconds_count", "process_cpu_seconds_total", "process_resident_memory_bytes", "process_open_fds"];
@@ -100,7 +100,7 @@ fn a_push_and_a_query_are_one_trace_each_through_all_processes() {
     let telemetry = format!("telemetry: {{traces_endpoint: '{}', traces_sample_ratio: 0}}", receiver.address);
     let config = format!("auth_enabled: true\nquerier: {{log_queries_longer_than: 1ms}}\n{telemetry}\n{GENEROUS}");
     let Some(mut cluster) = Cluster::start(&config) else { return };
-    // What is logged does not decide what is traced.
+    // The log level does not affect tracing.
     cluster.distributors.iter().for_each(|one| assert_eq!(one.post("/log_level?log_level=error", &[], b"").status, 200));
     let (push, query) = ("4bf92f3577b34da6a3ce929d0e0e4736", "0af7651916cd43dd8448eb211c80319c");
 
@@ -133,7 +133,7 @@ fn a_push_and_a_query_are_one_trace_each_through_all_processes() {
     assert_eq!((&root["attributes"]["tenant"], &root["attributes"]["query"]), (&"team".into(), &"{app=\"a\"} |= \"line\"".into()));
     assert!(!receiver.spans.lock().unwrap().iter().any(|span| span.to_string().contains("business")), "lines are in no span");
 
-    // A slow query is one line that says who took how long.
+    // A slow query logs one line with the time spent in each component.
     let log = cluster.queriers[1].log();
     let line = log.lines().find(|line| line.contains(query)).unwrap_or_else(|| panic!("no line of the query: {log}"));
     assert!(line.contains(" level=warn ") && line.contains(" store_time="), "{line}");

@@ -24,7 +24,7 @@ fn push(server: &Server, from: i64, to: i64) {
     server.push("", &body.to_string());
 }
 
-/// Bytes of the entries from second `from` to second `to` (inside), `more` beside each line.
+/// Bytes of the entries from second `from` to `to` inclusive, plus `more` per line.
 fn bytes(from: i64, to: i64, more: i64) -> i64 {
     (0..360).filter(|i| (from..=to).contains(&(i * 10))).map(|i| 10 + i % 7 + more).sum()
 }
@@ -40,7 +40,7 @@ fn vector(answer: &Value) -> Vec<(String, i64)> {
     answer["data"]["result"].as_array().unwrap().iter().map(of).collect()
 }
 
-/// Entries from second `from` to second `to` (inside).
+/// The number of entries from second `from` to `to` inclusive.
 fn count(from: i64, to: i64) -> i64 {
     bytes(from, to, 1) - bytes(from, to, 0)
 }
@@ -48,7 +48,7 @@ fn count(from: i64, to: i64) -> i64 {
 #[test]
 fn volumes_and_statistics_are_exact_in_memory_and_split_evenly_in_objects() {
     let server = Server::start(GENEROUS);
-    // Of what a border of time cuts, objects know the number of bytes, and not where they lie: lines have 10 to 16.
+    // For data cut by a time bound, objects know the total bytes but not their distribution. Lines have 10 to 16 bytes.
     let check = |when: &str, slack: i64| {
         let is_near = |found: i64, want: i64| (found - want).abs() <= slack;
         for span in [(0, 3600), (5, 1234), (600, 600), (1, 9)] {
@@ -103,7 +103,7 @@ fn a_volume_that_misses_entries_says_so() {
     let server = Server::start(GENEROUS);
     push(&server, 0, 360);
     server.flush();
-    // In the directory, which stands before the trailer.
+    // Corrupt the directory, which comes before the trailer.
     let object = only_file_below(&server.data_dir().join("objects/fake"));
     flip_byte(&object, std::fs::metadata(&object).unwrap().len() as usize - 150);
     let found = ask(&server, VOLUME, (5, 1234), &[]);
@@ -141,7 +141,7 @@ fn long_urls_and_large_forms_are_answered_and_what_is_larger_is_refused_in_words
     let server = Server::start(GENEROUS);
     push(&server, 0, 360);
     let path = "/loki/api/v1/query_range";
-    // As a variable of a dashboard with thousands of values makes them.
+    // Parameters like those from a dashboard variable with thousands of values.
     let parameters = |len: usize| {
         let begin = format!("start={START}&end={}&limit=3&query=%7Bapp%3D~%22db", START + 3600);
         let mut values: String = (0..len / 10).map(|i| format!("%7Cv{i:06}")).collect();

@@ -1,4 +1,4 @@
-//! The yardstick loads a server, and its questions find what was loaded.
+//! The yardstick loads a server, and its queries find the loaded data.
 #![allow(clippy::disallowed_methods, reason = "a free port is looked for on the machine")]
 
 use std::net::TcpListener;

@@ -1,4 +1,4 @@
-//! Lets the agent read container logs and prints what its process takes. See the README of this folder.
+//! Measures the agent's resource use while it reads container logs. See the README of this folder.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a command for people, which looks at a process")]
 
 use clap::Parser;
@@ -68,7 +68,7 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
     drop(agent);
 
     let mut agent = Agent(Command::new(&args.agent).arg(format!("-config.file={}", config.display())).spawn()?);
-    // What starting takes is not what running takes.
+    // Keep startup out of the measurement.
     std::thread::sleep(Duration::from_secs(3));
     let (begun, before) = (Instant::now(), cpu_seconds(agent.0.id())?);
     let more = lines.follow(folder.path(), args)?;
@@ -84,7 +84,7 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Waits until the server has taken as many requests' bytes as the agent says that it sent entries.
+/// Waits until the server has received `entries` entries. Fails if the agent exits.
 fn wait_for(agent: &mut Agent, taken: &AtomicU64, entries: u64) -> Result<(), Box<dyn Error>> {
     while taken.load(Ordering::Relaxed) < entries {
         if let Some(status) = agent.0.try_wait()? {
@@ -134,7 +134,7 @@ impl Lines {
         Ok(Lines { bytes, sent: number })
     }
 
-    /// Writes at the rate, in ten steps a second; gives how many lines that were.
+    /// Writes at the configured rate, in ten steps per second. Returns the number of lines.
     fn follow(&self, folder: &Path, args: &Args) -> Result<u64, Box<dyn Error>> {
         let (begun, mut number, mut written) = (Instant::now(), 0, 0_u64);
         let open = |file: usize| File::options().append(true).open(folder.join(format!("{file}.log")));
@@ -220,7 +220,7 @@ struct Agent(Child);
 
 impl Drop for Agent {
     fn drop(&mut self) {
-        // It is stopped like any other, so that the next one finds its positions.
+        // Stop it gracefully, so that the next agent finds its positions.
         let _ = Command::new("kill").arg(self.0.id().to_string()).status();
         until("the agent ends", || self.0.try_wait().ok().flatten());
     }

@@ -1,4 +1,4 @@
-//! Harms a cluster on this machine while it is used: `make chaos`.
+//! Injects faults into a local cluster under load: `make chaos`.
 #![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "a command for people, with a thread that waits for signals")]
 
 use clap::Parser;
@@ -30,7 +30,7 @@ struct Args {
     earlier: Option<PathBuf>,
 }
 
-/// Whether somebody wants it to end. The processes of the cluster are ended before this one.
+/// Set on interrupt. The cluster's processes are stopped before this one exits.
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 fn wait_for_signal() {

@@ -1,4 +1,5 @@
-//! A cluster on this machine, to try out: `make cluster`. An argument names a file with settings of all its processes, without `memory_limit`, `storage` and `ring`.
+//! A local cluster to try out: `make cluster`. An optional argument names a settings file for all processes, without `memory_limit`,
+//! `storage` and `ring`.
 #![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "a program that reads a file and prints")]
 
 use integration_tests::{Cluster, GENEROUS, Server};

@@ -1,4 +1,4 @@
-//! Asks two servers the same questions and prints what differs in their answers. See the README of this folder.
+//! Sends the same queries to two servers and prints the differences. See the README of this folder.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a command for people, which reads a file")]
 
 use clap::Parser;

@@ -1,4 +1,4 @@
-//! Pushes one entry to each of many streams and prints what the server's process takes then. See the README of this folder.
+//! Pushes one entry to each of many streams and prints the server's resource use. See the README of this folder.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a command for people, which looks at a process")]
 
 use clap::Parser;

@@ -3,11 +3,11 @@ use skald_testkit::SeededRandom;
 use std::fmt::Display;
 use std::time::Duration;
 
-/// Processes as [`crate::Cluster::all`] has them: three ingesters, two distributors, two queriers, a compactor.
+/// The processes in the order of [`crate::Cluster::all`]: three ingesters, two distributors, two queriers, a compactor.
 const NODES: u64 = 8;
 const INGESTERS: u64 = 3;
 
-/// Who is harmed. Of a cut connection, the server.
+/// The target of a fault. For a network fault, this is the server side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Who {
     Node(usize),
@@ -22,7 +22,7 @@ pub(super) enum Ill {
     Freeze,
     /// Killed, and its disk replaced.
     EmptyDisk,
-    /// So many bytes are left.
+    /// Leaves this many bytes free.
     FillDisk(u64),
     /// Connections of one process, or of all.
     Cut(Option<usize>, Harm),
@@ -56,7 +56,7 @@ impl Plan {
         }
         loop {
             let second = self.fault();
-            // A disk that is lost may have held one of two copies, of entries or of the ring: the other disks have to stay.
+            // Never lose two disks at once: they may hold the only two copies of some entries or of the ring.
             let lose = |fault: &Fault| fault.ill == Ill::EmptyDisk;
             if second.who != first.who && !(lose(&first) && lose(&second)) {
                 return vec![first, second];
@@ -87,7 +87,7 @@ impl Plan {
             10 => (if self.below(4) == 0 { Who::Etcd } else { ingester }, Ill::EmptyDisk),
             11 if self.has_small_disk => (Who::Node(INGESTERS as usize - 1), Ill::FillDisk([0, 32 << 20][self.below(2)])),
             12 => (server, Ill::Cut(self.client(0..NODES), self.harm())),
-            // Queriers pass pushes on.
+            // Queriers forward pushes.
             13 => (Who::Node(self.below(2) + 3), Ill::Cut(self.client(5..7), self.harm())),
             _ => (ingester, Ill::Cut(self.client(3..7), self.harm())),
         };

@@ -4,25 +4,25 @@ use std::fmt::Display;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// What came of a run.
+/// The results of a run.
 #[derive(Debug, Default)]
 pub struct Report {
     /// Lines that were acknowledged.
     pub lines: usize,
-    /// Attempts to push that were not, and were made again.
+    /// Push attempts that failed and were retried.
     pub refused: usize,
-    /// The longest time in which a client found nobody to take a push.
+    /// The longest time that a push took, including retries.
     pub longest: Duration,
     pub answers: Answers,
     /// How often a live tail was opened.
     pub tails: usize,
-    /// For each harm, how long it took once it was over until all processes took part again.
+    /// The recovery time after each fault.
     pub healed: Vec<(Duration, String)>,
-    /// How often a process ended that nobody had harmed.
+    /// How often a process exited without an injected fault.
     pub ended_alone: usize,
-    /// By process, the most memory that it took.
+    /// Peak memory per process.
     pub memory_mib: BTreeMap<String, u64>,
-    /// Promises that were not kept.
+    /// Violated guarantees.
     pub broken: Vec<String>,
 }
 

@@ -1,24 +1,24 @@
-//! Live tails beside what was acknowledged.
+//! Checks live tails against the acknowledged lines.
 
 use super::{FAILED, Ledger, WRITERS, numbers_of};
 use crate::{Frame, Tail, now_ns, tailed};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-/// What was sent so long before a tail broke off has to be in it. Generous: a client sends a push for as long as nobody takes it.
+/// Lines sent at least this long before a tail broke must be in it. Generous, because a client retries a push until it is accepted.
 const SETTLED_NS: i64 = 20_000_000_000;
 
-/// What came by one tail.
+/// The lines received by one tail.
 struct Followed {
     /// By client, the first number that was sent after it was opened.
     since: Vec<usize>,
     came: [BTreeSet<usize>; WRITERS],
-    /// Whether it said that something is missing.
+    /// Whether the tail reported missing entries.
     is_marked: bool,
 }
 
 impl Ledger {
-    /// Follows all lines by one tail after another, until all is over. Each line has to come once, unless the tail says that some are missing, or breaks off.
+    /// Tails all lines, reconnecting until watching ends. Each line must arrive once, unless the tail reports missing entries or breaks.
     pub fn follow(&self, querier: &str) {
         while !self.is_over() {
             let start = now_ns().to_string();
@@ -54,7 +54,7 @@ impl Ledger {
         let settled = now_ns() - SETTLED_NS;
         for (writer, written) in self.writers.iter().enumerate() {
             let (came, written) = (&followed.came[writer], written.lock().unwrap());
-            // What a client sent before another line that came was acknowledged.
+            // If a line arrived, the client's earlier lines were acknowledged.
             let end = came.last().copied().unwrap_or_default().min(written.sent.partition_point(|sent| *sent < settled));
             let missing: Vec<usize> = (followed.since[writer]..end).filter(|number| !came.contains(number)).collect();
             if let ([first, ..], false) = (&missing[..], followed.is_marked) {

@@ -8,19 +8,19 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How long lines may take; what is missing then is named.
+/// How long to wait for lines before reporting the missing ones.
 const PATIENCE: Duration = Duration::from_secs(45);
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
-/// A server that is found again at its old place after a restart.
+/// A server that keeps its port across restarts.
 pub fn server() -> Server {
     let mut server = Server::stopped(&unlimited()).on_one_port();
     server.restart();
     server
 }
 
-/// A client of that server that does not wait long.
+/// A client configuration with short waits.
 pub fn client(server: &Server) -> String {
     let backoff = "{min_period: 20ms, max_period: 200ms}";
     format!(
@@ -62,7 +62,7 @@ impl Writer {
         self.file.write_all(text.as_bytes()).unwrap();
     }
 
-    /// As logrotate does without `copytruncate`: the file gets another name, the program goes on in a new one.
+    /// Rotates like logrotate without `copytruncate`: renames the file and continues in a new one.
     pub fn rename_to(&mut self, to: &str) {
         std::fs::rename(&self.path, self.path.with_file_name(to)).unwrap();
         self.file = append(&self.path);
@@ -110,7 +110,7 @@ pub fn arrives(server: &Server, job: &str, want: &BTreeSet<String>) {
     assert!(lost.is_empty() && other.is_empty(), "lost {lost:?}, not written {other:?}");
 }
 
-/// Waits until the agent has read what there is of a file, as its metrics tell.
+/// Waits until the agent's metrics show that it has read the whole file.
 #[track_caller]
 pub fn has_read(agent: &Agent, path: &Path) {
     let bytes = path.metadata().unwrap().len() as f64;

@@ -12,7 +12,7 @@ fn lines_of_files_that_rotate_in_every_way_are_stored_once_while_the_server_dies
     let names = ["renamed.log", "truncated.log", "deleted.log", "zipped.log", "steady.log"];
     let mut writers: Vec<Writer> = names.iter().map(|name| Writer::new(path(name))).collect();
     for writer in &mut writers {
-        // What was renamed before anybody saw it was never a file of this pattern.
+        // A file that is renamed before the agent sees it is never tracked.
         writer.write(1);
         has_read(&agent, &writer.path);
     }
@@ -24,11 +24,11 @@ fn lines_of_files_that_rotate_in_every_way_are_stored_once_while_the_server_dies
             writer.write(200);
         }
         if round == 0 {
-            // A file that was renamed before anyone has seen it is not known to be a file of this name.
+            // A file that is renamed before the agent sees it is never tracked.
             writers.iter().for_each(|writer| has_read(&agent, &writer.path));
         }
         writers[0].rename_to(&format!("renamed.log.{round}"));
-        // Without a line left unread: what is gone from a file is not readable any more.
+        // Wait until every line is read, because truncated data cannot be read later.
         has_read(&agent, &writers[1].path);
         writers[1].copy_truncate(&format!("truncated.log.{round}"));
         has_read(&agent, &writers[2].path);
@@ -55,7 +55,7 @@ fn two_rotations_while_a_push_stalls_lose_nothing() {
     let mut writer = Writer::new(agent.path().join("logs/app.log"));
     writer.write(100);
     arrives(&server, "files", &writer.written);
-    // The process is there and takes connections, and answers nothing.
+    // The process still accepts connections but does not respond.
     server.signal("-STOP");
     writer.write(1_000);
     writer.rename_to("app.log.1");

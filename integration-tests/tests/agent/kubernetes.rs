@@ -1,4 +1,4 @@
-//! The configuration that promtail's chart comes with, on the pods that an API tells of.
+//! Runs the default configuration of promtail's Helm chart against a fake Kubernetes API.
 
 use crate::common::{client, server};
 use integration_tests::{Agent, until};
@@ -103,7 +103,7 @@ scrape_configs:
       - {action: replace, replacement: FOLDER/pods/*$1/*.log, separator: /, source_labels: [__meta_kubernetes_pod_uid, __meta_kubernetes_pod_container_name], target_label: __path__}
 "#;
 
-/// Writes lines as a container runtime does; gives what is to be stored.
+/// Writes lines in a container runtime's format. Returns the lines that should be stored.
 fn container_log(agent: &Agent, pod: &str, uid: &str, count: usize) -> BTreeSet<String> {
     let folder = agent.path().join(format!("pods/shop_{pod}_{uid}/main"));
     std::fs::create_dir_all(&folder).unwrap();

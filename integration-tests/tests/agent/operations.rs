@@ -60,7 +60,7 @@ fn a_configuration_comes_through_a_pipe() {
     assert!(checked.status.success(), "{}", text(&checked.stderr));
 }
 
-/// An agent that prints the lines of `*.log` in its folder. Killed with the value.
+/// An agent that prints the lines of `*.log` in its directory. Killed on drop.
 struct DryRun {
     folder: TempDir,
     child: Child,
@@ -109,7 +109,7 @@ fn a_dry_run_prints_entries_and_moves_nothing() {
 fn a_file_that_may_be_read_only_later_is_read_soon_after() {
     let folder = tempfile::tempdir().unwrap();
     let mode = |name: &str, mode: u32| std::fs::set_permissions(folder.path().join(name), Permissions::from_mode(mode)).unwrap();
-    // Who may read everything runs the agent as somebody else, who has to get at the program.
+    // Root can read everything, so it runs the agent as another user, who needs access to the binary.
     let program = folder.path().join("agent");
     std::fs::copy(binary("skald-agent"), &program).unwrap();
     let mut command = Command::new(program);
@@ -125,7 +125,7 @@ fn a_file_that_may_be_read_only_later_is_read_soon_after() {
     let begun = Instant::now();
     std::fs::set_permissions(run.folder.path().join("late.log"), Permissions::from_mode(0o644)).unwrap();
     run.waits_for("printed", "late");
-    // A look at everything comes once a minute in any case.
+    // The full scan would find it after a minute anyway.
     assert!(begun.elapsed() < Duration::from_secs(25), "{:?}", begun.elapsed());
 }
 

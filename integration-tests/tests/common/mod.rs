@@ -10,7 +10,7 @@ use skald_store::s3::{Credentials, Metrics, Parts, S3Store};
 use skald_testkit::S3Server;
 use std::sync::{Arc, LazyLock};
 
-/// One for all tests of a program; each has a folder of its own.
+/// Shared by all tests of a binary. Each test has its own prefix.
 pub static REMOTE: LazyLock<S3Server> = LazyLock::new(|| {
     let server = S3Server::start();
     server.create_bucket("logs");
@@ -27,7 +27,7 @@ pub fn skald(proxy: &FaultProxy, folder: &str) -> Server {
     skald_with(proxy, folder, "")
 }
 
-/// With more of a configuration.
+/// Adds `more` to the configuration.
 pub fn skald_with(proxy: &FaultProxy, folder: &str, more: &str) -> Server {
     with_keys(Server::stopped(&format!("{}{more}{}", storage(&proxy.endpoint(), folder), unlimited())))
 }
@@ -37,7 +37,7 @@ pub fn storage(endpoint: &str, folder: &str) -> String {
     format!("storage:\n  url: s3://logs/{folder}\n  s3:\n    endpoint: {endpoint}\n    request_timeout: 1s\n    connect_timeout: 1s\n")
 }
 
-/// With the keys of the server.
+/// Adds the S3 server's credentials.
 pub fn with_keys(server: Server) -> Server {
     server.variable("AWS_ACCESS_KEY_ID", S3Server::ACCESS_KEY).variable("AWS_SECRET_ACCESS_KEY", S3Server::SECRET_KEY)
 }
@@ -74,7 +74,6 @@ impl Bucket {
         self.sizes(prefix).into_iter().map(|(name, _)| name).collect()
     }
 
-    /// Removes objects.
     pub fn delete(&self, names: &[String]) {
         self.runtime.block_on(self.store.delete_many(names)).unwrap();
     }

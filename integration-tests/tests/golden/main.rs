@@ -8,7 +8,7 @@ use skald_testkit::S3Server;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Vectors of errors that are told in other words than the recorded ones: mostly what a JSON library says of bad JSON.
+/// Vectors whose error message differs from the recorded one, mostly JSON parser errors.
 const OTHER_TEXTS: [&str; 9] = [
     "dev-limits-023",
     "dev-otlp-009",
@@ -21,10 +21,10 @@ const OTHER_TEXTS: [&str; 9] = [
     "dev-push-015",
 ];
 
-/// Loki cuts each hour down to the limit before it thins the lines by the interval, so that lines are missing from what was recorded.
+/// Loki applies the limit to each hour before the interval, so the recording lacks some lines.
 const LOSES_LINES: &str = "dev-order-013";
 
-/// Whether a vector changes what is stored, or depends on those of its group that do and were just asked: it is asked once.
+/// Whether a vector changes stored data or depends on one in its group that does. These run only once.
 fn is_push(vector: &Value) -> bool {
     vector["group"] == "push" || vector["group"] == "delete" || vector["path"] == "/otlp/v1/logs"
 }
@@ -62,7 +62,7 @@ fn ask(server: &Server, vector: &Value) -> Answer {
     server.call(vector["method"].as_str().unwrap(), &path, &headers, &body(vector)).unwrap()
 }
 
-/// Asks all vectors that `wanted` names and compares all answers before it fails.
+/// Runs all vectors that `wanted` selects and reports all mismatches together.
 #[track_caller]
 fn check(server: &Server, vectors: &[Value], wanted: impl Fn(&Value) -> bool, when: &str) {
     let (mut wrong, mut asked, mut other_texts) = (Vec::new(), 0, BTreeSet::new());
@@ -83,7 +83,7 @@ fn check(server: &Server, vectors: &[Value], wanted: impl Fn(&Value) -> bool, wh
     assert!(new.is_empty(), "texts that were the recorded ones before, {when}: {new:?}");
 }
 
-/// A server with the recorded configuration and this before it, which holds the dataset.
+/// A server loaded with the dataset. Its configuration is `storage` followed by the recorded one.
 fn filled(storage: &str, prepare: impl Fn(Server) -> Server) -> Server {
     let read = |name: &str| std::fs::read_to_string(folder().join(name)).unwrap();
     let mut server = prepare(Server::stopped(&format!("{storage}{}", read("skald.yaml"))));
@@ -116,7 +116,7 @@ fn recorded_requests_get_the_recorded_answers_from_a_bucket() {
         |server: Server| server.variable("AWS_ACCESS_KEY_ID", S3Server::ACCESS_KEY).variable("AWS_SECRET_ACCESS_KEY", S3Server::SECRET_KEY);
     let mut server = filled(&storage, keys);
     let vectors = vectors();
-    // Pushes among them change what later ones are answered.
+    // The pushes among them affect later results.
     check(&server, &vectors, |_| true, "in memory");
     server.flush();
     assert!(server.terminate().success());

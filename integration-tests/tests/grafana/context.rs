@@ -1,4 +1,4 @@
-//! Lines around a line, and scrolling: nothing is missing and nothing comes twice, down to the nanosecond.
+//! Log context and scrolling: no gaps or duplicates, down to the nanosecond.
 
 use crate::shop::{Grafana, HOUR, Row, START, rows};
 use std::collections::BTreeSet;

@@ -93,7 +93,7 @@ fn the_limits_page_says_what_holds_for_the_tenant() {
     }
     assert_eq!(limits["discover_service_name"][0], "service");
     assert!(answer["pattern_ingester_enabled"].is_boolean() && answer["version"].is_string(), "{answer}");
-    // What is said is what holds.
+    // The advertised limits are enforced.
     let refused = grafana.backend(QUERY_RANGE, &[("query", "{a=\"b\"}"), ("limit", "5001")], APP);
     assert_eq!(refused.status, 400);
     assert_eq!(grafana.server.get("/loki/api/v1/drilldown-limits").status, 401);

@@ -32,7 +32,7 @@ fn explore_gets_lines_and_their_volume_and_size_and_labels() {
         let want: Vec<(i64, String)> = (60..180).rev().map(|i| (at(i), checkout(i))).collect();
         assert_eq!(lines.iter().map(|row| (row.at, row.line.clone())).collect::<Vec<_>>(), want, "{when}");
 
-        // Each step counts what lies behind the one before it, itself included.
+        // Each step counts the entries after the previous step, up to and including its own time.
         let query = "sum by (level, detected_level) (count_over_time({app=\"checkout\"} |= \"GET\" | drop __error__[10m]))";
         let volume = grafana.metric(query, (at(60) / (600 * SECOND) * 600 * SECOND, at(180)), 600_000, "Source=logvolhist");
         let mut counts = BTreeMap::<(i64, &str), f64>::new();
@@ -109,7 +109,7 @@ fn a_metric_query_has_the_values_of_its_lines() {
     }
 }
 
-/// Ranges of more than a day are asked in parts of a day, newest first.
+/// Ranges longer than a day are queried one day at a time, newest first.
 #[test]
 fn three_days_in_daily_parts_are_the_whole() {
     let grafana = Grafana::with_shop();
@@ -156,7 +156,7 @@ fn three_days_in_daily_parts_are_the_whole() {
     }
 }
 
-/// A variable's values, with a selector and without; and what is not there is nothing, never an error.
+/// A variable's values, with and without a selector. Unknown labels give an empty list, never an error.
 #[test]
 fn variables_and_unknown_labels_are_lists() {
     let grafana = Grafana::with_shop();
@@ -172,7 +172,7 @@ fn variables_and_unknown_labels_are_lists() {
     empty("label/app/values", &[("query", "{app=\"nobody\"}")]);
     empty("series", &[("match[]", "{app=\"nobody\"}")]);
     empty("labels", &[("query", "{app=\"nobody\"}")]);
-    // Shards are asked for only where there are some; the question is fine anyhow.
+    // Grafana only selects shards if there are any, but the query must work regardless.
     let sharded = grafana.logs("{app=\"checkout\", __stream_shard__=~\"1|2\"}", (START, START + DAY), "backward", 10);
     assert_eq!(result(&sharded), [] as [Value; 0]);
     let whole = grafana.logs("{app=\"checkout\", __stream_shard__=\"\"}", (at(0), at(5)), "backward", 10);

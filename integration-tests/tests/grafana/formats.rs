@@ -1,4 +1,4 @@
-//! Answers byte by byte where readers depend on it, and the odd things that requests may hold.
+//! Exact response bytes that clients depend on, and unusual requests.
 
 use crate::shop::{Grafana, HOUR, QUERY, QUERY_RANGE, SECOND, START, at, checkout, result, rows};
 use integration_tests::Answer;
@@ -70,7 +70,7 @@ fn every_value_is_a_triple_where_labels_are_categorised() {
     grafana.push_lines("bare", &[(START, "line")]);
     let answer = grafana.logs("{app=\"bare\"}", (START, START + 1), "backward", 1);
     assert_eq!(result(&answer)[0]["values"], json!([[START.to_string(), "line", {}]]));
-    // A label that a stage makes of an indexed one is a parsed one.
+    // An indexed label that a stage rewrites becomes a parsed label.
     let renamed = grafana.logs("{app=\"bare\"} | label_format app=\"new\"", (START, START + 1), "backward", 1);
     assert_eq!(result(&renamed)[0]["stream"], json!({"service_name": "bare"}));
     assert_eq!(result(&renamed)[0]["values"][0][2], json!({"parsed": {"app": "new"}}));
@@ -101,7 +101,7 @@ fn odd_headers_and_spellings_change_nothing() {
         &"k=v,".repeat(2000),
     ] {
         let headers: &[(&str, &str)] = &[("x-query-tags", tags)];
-        // A character that no header may hold does not leave the client.
+        // The client refuses to send characters that are invalid in a header.
         if ureq_takes(tags) {
             assert_eq!(rows(&ask(query, &[], headers).json()), want, "{tags:?}");
         }
@@ -152,7 +152,7 @@ fn times_of_drilldown_and_forms_of_old_versions_mean_the_same() {
         let form = integration_tests::form(&params);
         let headers = [("content-type", "application/x-www-form-urlencoded"), ("x-scope-orgid", "tenant-1"), flags];
         assert_eq!(rows(&grafana.server.post(QUERY_RANGE, &headers, form.as_bytes()).json()), want, "POST {start}");
-        // Parameters may be divided between both.
+        // Parameters may be split between the URL and the form.
         let (url, form) = (integration_tests::form(&params[..2]), integration_tests::form(&params[2..]));
         let divided = grafana.server.post(&format!("{QUERY_RANGE}?{url}"), &headers, form.as_bytes());
         assert_eq!(rows(&divided.json()), want, "divided {start}");
@@ -199,7 +199,7 @@ fn what_is_refused_is_said_as_text_in_words_that_grafana_knows() {
     assert_eq!(most.status, 200, "{}", most.text());
     let nobody = grafana.server.ask(QUERY_RANGE, &[("query", "{app=\"checkout\"}")]);
     assert_eq!((nobody.status, nobody.text()), (401, "no org id\n"));
-    // An experiment of Grafana's that it does without.
+    // An experimental endpoint that Grafana does not need.
     assert_eq!(grafana.resource("../v2alpha/tail", &[("query", "{app=\"checkout\"}")]).status, 404);
     assert_eq!(grafana.server.get("/loki/api/v2alpha/tail?query=%7B%7D").status, 404);
 }
@@ -215,7 +215,7 @@ fn bounds_are_exact_to_the_nanosecond_and_numbers_have_their_types() {
             rows(&grafana.logs("{app=\"edge\"}", (start, end), "forward", 10)).into_iter().map(|row| row.line).collect::<String>()
         };
         assert_eq!([lines(t, t + 1), lines(t - 1, t), lines(t - 1, t + 2), lines(t + 2, t + 3)], ["b", "a", "abc", ""], "{when}");
-        // A window of a metric begins behind its start and ends with its end.
+        // A metric's window excludes its start and includes its end.
         let count = |at: i64| {
             let answer =
                 grafana.backend(QUERY, &[("query", "sum(count_over_time({app=\"edge\"}[1s]))"), ("time", &at.to_string())], "").json();

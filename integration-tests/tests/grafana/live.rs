@@ -25,7 +25,7 @@ fn live_lines_are_those_that_explore_shows_and_come_again_after_a_restart() {
     grafana.push(&json!({"streams": [{"stream": {"app": "live"}, "values": [[now.to_string(), "line n=3", {"pod": "p"}]]}]}));
     found.extend(tail.entries(1));
     assert_eq!(found.iter().map(|entry| (entry.at, entry.line.as_str())).collect::<Vec<_>>(), [(now - 2, "line n=1"), (now, "line n=3")]);
-    // All labels stand on the stream, where no one asks for categories.
+    // Without categorised labels, all labels are on the stream.
     let labels = json!({"app": "live", "detected_level": "unknown", "n": "3", "pod": "p", "service_name": "live"});
     assert_eq!(found[1].stream["stream"], labels);
     assert_eq!(found[1].stream["values"], json!([[now.to_string(), "line n=3"]]));

@@ -1,4 +1,4 @@
-//! What Grafana asks of a data source, call by call, and what it makes of the answers.
+//! The calls that Grafana makes to a data source, and how it interprets the responses.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on a real process and real sockets")]
 
 mod context;

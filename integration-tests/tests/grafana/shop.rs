@@ -15,7 +15,7 @@ pub const QUERY: &str = "/loki/api/v1/query";
 pub const QUERY_RANGE: &str = "/loki/api/v1/query_range";
 const TENANT: &str = "tenant-1";
 
-/// A server, asked as Grafana asks it.
+/// A server that is queried the way Grafana does it.
 pub struct Grafana {
     pub server: Server,
 }
