@@ -9,6 +9,9 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+/// Continues the limits of `GENEROUS`.
+const MAY_DELETE: &str = "  deletion_mode: filter-and-delete\n";
+
 /// All lines that a querier finds, and whether it says that some may be missing.
 fn found(querier: &str) -> Option<(Vec<String>, bool)> {
     let start = now_ns() - 3_600_000_000_000;
@@ -68,7 +71,7 @@ fn no_acknowledged_line_is_lost_or_missed_whatever_fails() {
 
 #[test]
 fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
-    let Some(mut cluster) = Cluster::start(&format!("auth_enabled: false\n{GENEROUS}")) else { return };
+    let Some(mut cluster) = Cluster::start(&format!("auth_enabled: false\n{GENEROUS}{MAY_DELETE}")) else { return };
     let push = |cluster: &Cluster, line: &str| cluster.distributors[0].push("", &push_body(&[("job", "chaos")], &[(now_ns(), line)]));
     // A result may be marked incomplete until the querier learns of a change.
     let expect = |cluster: &Cluster, want: &[&str]| {

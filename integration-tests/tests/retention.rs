@@ -1,7 +1,7 @@
 //! Holds, deletes, receipts, the preview of retention and verification, through the command line of a running server.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and files")]
 
-use integration_tests::{Server, flip_byte, only_file_below, push_body, run_skald, until};
+use integration_tests::{GENEROUS, Server, flip_byte, only_file_below, push_body, run_skald, until};
 
 /// Noon of 2020-01-01.
 const NOON: i64 = 1_577_880_000_000_000_000;
@@ -10,7 +10,7 @@ const DAY: i64 = 86_400_000_000_000;
 #[test]
 fn an_operator_holds_deletes_previews_and_verifies() {
     let server = Server::start(
-        "compactor: {compaction_interval: 1s, delete_request_cancel_period: 0s}\nlimits_config: {reject_old_samples: false}\n",
+        "compactor: {compaction_interval: 1s, delete_request_cancel_period: 0s}\nlimits_config: {reject_old_samples: false, deletion_mode: filter-and-delete}\n",
     );
     let file = |name: &str| server.path().join(name).display().to_string();
     let cli = |line: &str| server.cli(&["-zUTC"].into_iter().chain(line.split(' ')).collect::<Vec<_>>());
@@ -47,4 +47,15 @@ fn an_operator_holds_deletes_previews_and_verifies() {
     let altered = on_store(&["verify", "--tenant", "fake", "--from", "2020-01-02", "--to", "2020-01-03"]);
     assert!(altered.code == 1 && String::from_utf8_lossy(&altered.stdout).contains("altered: fake/2020-01-02/incoming/"), "{altered:?}");
     assert_eq!((on_store(&["verify", "--to", "2020-01-02"]).code, on_store(&["verify", "--tenant", "typo"]).code), (0, 1));
+}
+
+#[test]
+fn deletes_are_refused_by_default_and_the_command_names_the_setting() {
+    let server = Server::start(GENEROUS);
+    let answer = server.get("/loki/api/v1/delete");
+    assert_eq!((answer.status, answer.text()), (403, "deletion is not available for this tenant\n"));
+    for line in [r#"delete create {app="a"} --from 2020-01-01"#, "delete list", "delete cancel --request-id efca857d"] {
+        let refused = server.cli(&line.split(' ').collect::<Vec<_>>());
+        assert!(refused.code == 3 && refused.stderr.contains("`deletion_mode: filter-and-delete`"), "{line}: {refused:?}");
+    }
 }

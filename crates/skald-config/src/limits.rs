@@ -236,7 +236,7 @@ impl Default for Limits {
             ruler_remote_evaluation_max_response_size: ByteSize(0),
             ruler_enable_wal_replay: Ignored::default(),
             ruler_max_rule_groups_per_tenant: 0,
-            deletion_mode: "filter-and-delete".to_owned(),
+            deletion_mode: "disabled".to_owned(),
         }
     }
 }

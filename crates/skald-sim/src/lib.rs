@@ -74,6 +74,7 @@ impl World {
             max_query_length: Duration::ZERO,
             max_entries_limit_per_query: 0,
             query_timeout: Duration::ZERO,
+            deletion_mode: "filter-and-delete".to_owned(),
             ..Limits::default()
         };
         let clock = SimClock::new(Timestamp::from_secs(1_768_435_200));

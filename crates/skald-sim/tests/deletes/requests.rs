@@ -37,6 +37,21 @@ fn a_tenant_that_only_hides_what_it_deletes_keeps_it_in_the_store() {
 }
 
 #[test]
+fn a_stored_request_hides_its_lines_while_deletes_are_disabled() {
+    let server = Server::start(world(8));
+    server.store("a1 a3");
+    server.delete(ALL, 0, 2);
+    let server = server.restart(|world| world.limits.deletion_mode = "disabled".to_owned());
+    server.store("a2 a4");
+    server.settle();
+    server.compact_after(40 * 24);
+    assert_eq!([server.shown(), server.stored()], ["a3 a4", "a1 a2 a3 a4"]);
+    let server = server.restart(|world| world.limits.deletion_mode = "filter-and-delete".to_owned());
+    server.settle();
+    assert_eq!([server.shown(), server.stored()], ["a3 a4", "a3 a4"]);
+}
+
+#[test]
 fn the_request_of_a_tenant_without_data_is_processed() {
     let server = Server::start(world(3));
     server.delete(ALL, 0, 2);

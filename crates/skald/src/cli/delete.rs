@@ -1,7 +1,7 @@
 //! `delete`: creates, lists and cancels delete requests.
 
 use super::args::{Cli, DeleteCommand, DeleteCreateArgs, OutputMode};
-use super::client::Client;
+use super::client::{Client, ClientError};
 use super::console::Console;
 use super::error::CliError;
 use super::lookup::rejected;
@@ -37,17 +37,28 @@ struct Receipt {
 /// # Errors
 /// See [`CliError`].
 pub fn run(client: &Client, command: &DeleteCommand, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
-    match command {
+    let done = match command {
         DeleteCommand::Create(args) => create(client, args, cli, console),
         DeleteCommand::List => list(client, cli, console),
         DeleteCommand::Receipt { request_id } => receipt(client, request_id, cli, console),
-        DeleteCommand::Cancel { request_id, force } => {
-            let force = force.then(|| ("force", "true".to_owned()));
-            let parameters: Vec<_> = [("request_id", request_id.clone())].into_iter().chain(force).collect();
-            client.call(Method::DELETE, PATH, &parameters, console)?;
-            Ok(())
-        }
-    }
+        DeleteCommand::Cancel { request_id, force } => cancel(client, request_id, *force, console),
+    };
+    done.map_err(|error| match error {
+        CliError::Request(source) | CliError::Query { source, .. } if is_disabled(&source) => CliError::DeletesDisabled(source),
+        other => other,
+    })
+}
+
+/// Checks the text too, because a proxy may return 403 for other reasons.
+fn is_disabled(error: &ClientError) -> bool {
+    matches!(error, ClientError::Refused { status: 403, body, .. } if body.starts_with("deletion is not available"))
+}
+
+fn cancel(client: &Client, id: &str, force: bool, console: &mut Console) -> Result<(), CliError> {
+    let force = force.then(|| ("force", "true".to_owned()));
+    let parameters: Vec<_> = [("request_id", id.to_owned())].into_iter().chain(force).collect();
+    client.call(Method::DELETE, PATH, &parameters, console)?;
+    Ok(())
 }
 
 /// Prints the id of the request.

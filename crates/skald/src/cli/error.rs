@@ -33,6 +33,9 @@ pub enum CliError {
     },
     #[error(transparent)]
     Request(#[from] ClientError),
+    /// The tenant may not delete.
+    #[error("{0}\nTo allow deletes, set `deletion_mode: filter-and-delete` in the server's `limits_config` or in the tenant's overrides.")]
+    DeletesDisabled(#[source] ClientError),
     /// Rules are invalid or cannot be parsed.
     #[error("{0}")]
     Rules(String),
@@ -89,7 +92,7 @@ impl CliError {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) | Self::Time { .. } | Self::File { .. } | Self::Connection { .. } | Self::LocalQuery { .. } => 2,
-            Self::Request(error) | Self::Query { source: error, .. } => error.exit_code(),
+            Self::Request(error) | Self::DeletesDisabled(error) | Self::Query { source: error, .. } => error.exit_code(),
             Self::Tail(error) => error.exit_code(),
             Self::GaveUp(_) => 3,
             Self::Rules(_)
