@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, clippy::print_stderr, reason = "tests on real processes")]
 
 use integration_tests::ledger::Ledger;
-use integration_tests::{Client, Cluster, GENEROUS, Server, chaos, entries, now_ns, push_body, until};
+use integration_tests::{Client, Cluster, GENEROUS, Server, chaos, entries, form, now_ns, push_body, until};
 use serde_json::Value;
 use skald_testkit::S3Server;
 use std::collections::BTreeSet;
@@ -135,21 +135,46 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
 }
 
 #[test]
-fn queriers_share_a_metric_query_and_the_answer_stays_when_one_dies() {
-    let settings = format!("auth_enabled: false\nquerier: {{fragment_min_size: 0, result_cache_size: 0}}\n{GENEROUS}");
+fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies() {
+    let settings = format!("auth_enabled: false\nquerier: {{fragment_min_size: 0, result_cache_size: 0}}\n{GENEROUS}{MAY_DELETE}");
     let Some(mut cluster) = Cluster::start(&settings) else { return };
     wait_until_whole(&cluster);
-    let lines: Vec<(i64, String)> = (0..100).map(|at| (now_ns(), format!("n={at} last={}", at % 10))).collect();
+    let start = now_ns() - 1_000_000_000;
+    let lines: Vec<(i64, String)> = (0..100).map(|at| (start + at, format!("n={at} last={}", at % 10))).collect();
     cluster.distributors[0].push("", &push_body(&[("job", "shared")], &lines));
-    let total =
-        |querier: &Server| assert_eq!(querier.total(r#"sum(sum_over_time({job="shared"} |= "last=7" | logfmt | unwrap n [1h]))"#), 520.0);
-    total(&cluster.queriers[0]);
+    let total = |querier: &Server| querier.total(r#"sum(sum_over_time({job="shared"} |= "last=7" | logfmt | unwrap n [1h]))"#);
+    assert_eq!(total(&cluster.queriers[0]), 520.0);
     assert_eq!(cluster.queriers[0].metric("skald_querier_processed_lines_total"), 10.0, "ingesters send only what passes the line filter");
+
+    let delete = |querier: &Server, other: &Server, n: usize| {
+        let (query, start) = (format!(r#"{{job="shared"}} |= "n={n} ""#), (start / 1_000_000_000).to_string());
+        let path = format!("/loki/api/v1/delete?{}", form(&[("query", query.as_str()), ("start", start.as_str())]));
+        assert_eq!(querier.post(&path, &[], b"").status, 204);
+        // The other querier learns of it through its etcd watch, which may lag on a busy machine.
+        until("the other querier knows the request", || other.get("/loki/api/v1/delete").text().contains(&format!("n={n} ")).then_some(()));
+    };
+    let check = |querier: &Server, deleted: &[usize]| {
+        assert_eq!(total(querier), 520.0 - deleted.iter().sum::<usize>() as f64);
+        let left: Vec<(i64, String)> = (0..lines.len()).filter(|n| !deleted.contains(n)).map(|n| lines[n].clone()).collect();
+        assert_eq!(entries(&querier.select(r#"{job="shared"}"#, start, now_ns())), left);
+    };
+    // Checks the queriers until one sends a fragment to the other, and returns the sender.
+    let check_shared = |cluster: &Cluster, deleted: &[usize]| {
+        until("one querier hands the object to the other", || {
+            cluster.queriers.iter().position(|querier| {
+                let before = querier.metric("skald_querier_fragments_spread_total");
+                check(querier, deleted);
+                querier.metric("skald_querier_fragments_spread_total") > before
+            })
+        })
+    };
+    delete(&cluster.queriers[0], &cluster.queriers[1], 17);
+    check(&cluster.queriers[1], &[17]);
     cluster.ingesters.iter().for_each(Server::flush);
-    let asking = until("one querier hands the object to the other", || {
-        cluster.queriers.iter().for_each(total);
-        cluster.queriers.iter().position(|querier| querier.metric("skald_querier_fragments_spread_total") > 0.0)
-    });
+    let asking = check_shared(&cluster, &[17]);
+    delete(&cluster.queriers[1 - asking], &cluster.queriers[asking], 87);
+    check(&cluster.queriers[asking], &[17, 87]);
+    let asking = check_shared(&cluster, &[17, 87]);
     cluster.queriers[1 - asking].kill();
-    total(&cluster.queriers[asking]);
+    check(&cluster.queriers[asking], &[17, 87]);
 }

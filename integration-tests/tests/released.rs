@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and files")]
 
 use integration_tests::golden::{Rules, Verdict, compare};
-use integration_tests::{Agent, GENEROUS, Server, entries, now_ns, until};
+use integration_tests::{Agent, GENEROUS, Server, entries, files_below, now_ns, until};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -71,6 +71,21 @@ fn a_released_data_directory_gets_the_same_answers() {
         server.fsck_with(&["--rebuild"]).ok();
         server.restart();
         check_answers(&server, release, "after a rebuild");
+    }
+}
+
+#[test]
+fn a_released_data_directory_gets_the_same_answers_after_merging() {
+    for release in RELEASES {
+        let mut server = copy_of(release);
+        let files = files_below(&server.data_dir().join("objects"));
+        let objects = files.iter().filter(|path| path.parent().is_some_and(|folder| folder.ends_with("incoming"))).count();
+        assert!(objects > 0);
+        // Their days are over, so the compactor's first run merges all of them.
+        server.restart();
+        until("all objects are merged", || (server.metric("skald_compactor_merged_objects_total") >= objects as f64).then_some(()));
+        assert_eq!(server.metric("skald_compactor_merge_failures_total"), 0.0);
+        check_answers(&server, release, "after merging");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Live tails of the real process, by websocket and by command line.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and sockets")]
 
-use integration_tests::{Forwarder, Frame, GENEROUS, Server, Tail, Tailed, now_ns, push_body, start_skald, tailed, until};
+use integration_tests::{Forwarder, Frame, GENEROUS, Server, Tail, Tailed, form, now_ns, push_body, start_skald, tailed, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -396,4 +396,24 @@ fn dropped_entries_are_told_on_standard_error() {
     assert_eq!((tail.stdout(), seen.lock().unwrap().as_str()), (String::new(), "/loki/api/v1/tail me Bearer secret"));
     tail.signal("-INT");
     assert_eq!(tail.ended().code, 0);
+}
+
+#[test]
+fn a_delete_applies_to_a_running_tail_and_to_the_history_of_a_new_one() {
+    let server = Server::start(&format!("{GENEROUS}  deletion_mode: filter-and-delete\n"));
+    // A delete cannot reach into the future, so the live entries that it covers are late ones.
+    let second = now_ns() / 1_000_000_000 - 60;
+    let push_at = |offset: i64, line: &str| server.push("", &push_body(&[("job", "t")], &[((second + offset) * 1_000_000_000, line)]));
+    let mut tail = Tail::open(&server, &[("query", ALL)]);
+    push_at(1, "secret before");
+    assert_eq!(lines(&tail.entries(1)), ["secret before"]);
+    let (start, end) = (second.to_string(), (second + 10).to_string());
+    let params = form(&[("query", r#"{job="t"} |= "secret""#), ("start", start.as_str()), ("end", end.as_str())]);
+    assert_eq!(server.post(&format!("/loki/api/v1/delete?{params}"), &[], b"").status, 204);
+    push_at(2, "secret after");
+    push_at(3, "plain");
+    push_at(20, "secret out of range");
+    let want = ["plain", "secret out of range"];
+    assert_eq!(lines(&tail.entries(2)), want);
+    assert_eq!(lines(&Tail::open(&server, &[("query", ALL)]).entries(2)), want);
 }

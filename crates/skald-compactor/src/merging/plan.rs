@@ -94,6 +94,8 @@ fn first_of_like(sizes: &[u64]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use skald_model::{Day, TenantId};
+    use skald_store::{ObjectName, Origin, TableId};
 
     #[track_caller]
     fn check(sizes: &[u64], is_over: bool, want: &str) {
@@ -116,6 +118,20 @@ mod tests {
         check(&[50, 1, 1, 1, 1, 1, 1], false, "[1..7]");
         check(&[7, 7, 7, 7, 7, 3], false, "[0..6]");
         check(&[50, 1], true, "[0..2]");
+    }
+
+    #[test]
+    fn retention_classes_are_never_mixed() {
+        let id = TableId { tenant: TenantId::parse("t").expect("valid"), day: Day(1) };
+        // The sizes identify the objects.
+        let objects = [("long", 1_u64), ("short", 2), ("long", 3), ("alone", 4), ("short", 5), ("short", 6)].map(|(class, size)| {
+            let name = ObjectName { table: id.clone(), origin: Origin::Merged { id: u128::from(size) }, class: class.to_owned() };
+            DataObject::detached(name, size)
+        });
+        let table = Table { id, objects: objects.to_vec(), manifest: 1, index: None, problem: None };
+        let rules = Rules { may_merge: |_: &DataObject| true, target: 100, makes_columns: true, is_over: true, settled: None };
+        let groups: Vec<Vec<u64>> = plan(&table, &rules).iter().map(|group| group.iter().map(|object| object.size).collect()).collect();
+        assert_eq!(groups, [vec![1_u64, 3], vec![2, 5, 6]]);
     }
 
     #[test]

@@ -145,3 +145,16 @@ async fn limits_of_tenants_are_loaded_and_their_file_is_watched_by_a_metric() {
     assert!(limits.reload().is_err());
     assert!(runtime.metrics().encode().contains("skald_runtime_config_last_reload_successful 0"));
 }
+
+#[tokio::test]
+async fn the_query_pool_runs_jobs_while_the_push_pool_is_blocked() {
+    let runtime = runtime(|_| ());
+    let pushes = runtime.push_pool().expect("the system gives threads");
+    assert_eq!(pushes.threads(), 1);
+    let (query_ran, wait) = std::sync::mpsc::channel::<()>();
+    let (done, was_released) = tokio::sync::oneshot::channel::<bool>();
+    // Only the second job releases the first. On a shared thread, the first would time out.
+    pushes.submit(Box::new(move || done.send(wait.recv_timeout(std::time::Duration::from_secs(60)).is_ok()).expect("the test waits")));
+    runtime.seams().cpu.submit(Box::new(move || query_ran.send(()).expect("the push job waits")));
+    assert!(was_released.await.expect("the push job ends"));
+}

@@ -149,3 +149,36 @@ async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
         assert_eq!((outcome.stats.blocks_read, states.iter().map(|state| state.1).sum()), (blocks, bytes), "{query}");
     }
 }
+
+/// The response of a detected fields endpoint.
+async fn detected(world: &World, path: &str, query: &str, line_limit: usize) -> Value {
+    let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
+    let uri = format!("/loki/api/v1/{path}?start=10&end=400&line_limit={line_limit}&query={query}");
+    let request = axum::http::Request::get(uri).body(Body::empty()).expect("a request");
+    let answer = identified(world.querier.routes(), false).oneshot(request).await.expect("routers do not fail");
+    assert_eq!(answer.status().as_u16(), 200, "{path}: {query}");
+    serde_json::from_slice(&answer.into_body().collect().await.expect("it is in memory").to_bytes()).expect("JSON")
+}
+
+#[tokio::test]
+async fn detected_fields_from_columns_from_text_and_from_memory_are_equal() {
+    let (mut with_parsed_fields, mut with_values) = (0, 0);
+    for seed in 0..8 {
+        let (lines, metadata) = (log_lines(seed, 330), (seed >= 4).then_some("trace"));
+        let streams =
+            [(labels(&[("app", "a")]), rows(&lines[..270], metadata)), (labels(&[("app", "b"), ("n", "501")]), rows(&lines[270..], None))];
+        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3), columnar, ..WriterOptions::default() });
+        let [memory, text, columns] = [None, options(false), options(true)].map(|options| world(&streams, options));
+        for (stages, line_limit) in [("", 1000), ("!= `error`", 30), ("| json | n >= 200", 30), ("| logfmt | drop a", 30)] {
+            let query = format!("{{app=~\".+\"}} {stages}");
+            for path in ["detected_fields", "detected_field/n/values"] {
+                let want = detected(&memory, path, &query, line_limit).await;
+                assert_eq!(detected(&text, path, &query, line_limit).await, want, "seed {seed}, text: {path} of {query}");
+                assert_eq!(detected(&columns, path, &query, line_limit).await, want, "seed {seed}, columns: {path} of {query}");
+                with_parsed_fields += usize::from(want["fields"].as_array().into_iter().flatten().any(|field| field["parsers"].is_array()));
+                with_values += usize::from(want["values"].is_array());
+            }
+        }
+    }
+    assert!(with_parsed_fields > 0 && with_values > 0, "{with_parsed_fields} answers had parsed fields, {with_values} had values");
+}
