@@ -11,12 +11,13 @@ use std::time::Duration;
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
-/// Pushes `count` uniquely numbered entries to the stream `job`.
+/// Pushes `count` uniquely numbered entries to the stream `job`, and returns their lines.
 #[track_caller]
-fn push(server: &Server, job: &str, part: &str, count: usize) {
+fn push(server: &Server, job: &str, part: &str, count: usize) -> Vec<String> {
     let now = now_ns();
     let new: Vec<(i64, String)> = (0..count).map(|number| (now + number as i64, format!("entry {part}.{number}"))).collect();
     server.push("", &push_body(&[("job", job)], &new));
+    new.into_iter().map(|(_, line)| line).collect()
 }
 
 /// Files of the upload queue.
@@ -394,30 +395,47 @@ fn metadata_is_answered_without_blocks_and_a_needle_reads_few() {
     println!("{whole} bytes stored; metadata read {of_metadata} bytes of data objects, a needle {of_needle}");
 }
 
-/// One server fills the bucket; two others merge what is there, and are killed all the time. `SKALD_FIGHT_ROUNDS` makes it last longer.
+/// Starts a compactor, kills it after `life`, and returns how many objects it had merged.
+fn compact_for(compactor: &mut Server, life: Duration) -> f64 {
+    compactor.restart();
+    std::thread::sleep(life);
+    let merged = compactor.metric("skald_compactor_merged_objects_total");
+    compactor.kill();
+    merged
+}
+
+/// A server keeps filling the bucket. In each round two compactors start together, so they race for the same objects, and each is killed
+/// at a random time. `SKALD_FIGHT_ROUNDS` sets the number of rounds.
 #[test]
 fn compactors_that_fight_and_die_lose_nothing() {
     let (start, proxy) = (now_ns() - HOUR_NS, proxy());
     let mut server = skald(&proxy, "fight");
     server.restart();
     let config = format!("{}compactor: {{compaction_interval: 1s}}\n", storage(&REMOTE.endpoint(), "fight"));
-    let mut others = [0, 1].map(|_| with_keys(Server::stopped(&config)).of("skald-compactor"));
-    others.iter_mut().for_each(Server::restart);
-    let mut merged = 0.0;
-    let rounds = std::env::var("SKALD_FIGHT_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(10);
-    for round in 0..rounds {
-        push(&server, "fight", &round.to_string(), 100);
-        wait_until_uploaded(&server);
-        let other = &mut others[round % 2];
-        std::thread::sleep(Duration::from_millis(37 * round as u64 % 400));
-        merged += other.metric("skald_compactor_merged_objects_total");
-        other.kill();
-        other.restart();
-        assert_eq!(lines(&server, "fight", start).len(), 100 * (round + 1));
-    }
-    assert!(merged > 0.0, "they merge");
+    let mut compactors = [0, 1].map(|_| with_keys(Server::stopped(&config)).of("skald-compactor"));
+    let (mut state, mut pushed) = (0x9e37_79b9_7f4a_7c15_u64, BTreeSet::<String>::new());
+    let mut round = |life_max_ms: usize| -> f64 {
+        let merged = std::thread::scope(|scope| {
+            let running = compactors.each_mut().map(|compactor| {
+                let life = Duration::from_millis((random(&mut state) % life_max_ms) as u64);
+                scope.spawn(move || compact_for(compactor, life))
+            });
+            while running.iter().any(|thread| !thread.is_finished()) {
+                let part = pushed.len().to_string();
+                pushed.extend(push(&server, "fight", &part, 20));
+                wait_until_uploaded(&server);
+            }
+            running.into_iter().map(|thread| thread.join().unwrap()).sum::<f64>()
+        });
+        assert_eq!(lines(&server, "fight", start), pushed);
+        merged
+    };
+    let rounds: usize = std::env::var("SKALD_FIGHT_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(8);
+    let merged: f64 = (0..rounds).map(|_| round(300)).sum();
+    // On a busy machine, all of them may have died before they finished a merge.
+    until("a compactor has merged objects", || (merged > 0.0 || round(3000) > 0.0).then_some(()));
     restart_cold(&mut server);
-    assert_eq!(lines(&server, "fight", start).len(), 100 * rounds);
+    assert_eq!(lines(&server, "fight", start), pushed);
 }
 
 #[test]
