@@ -19,8 +19,8 @@ pub const DEFAULT_ADDRESS: &str = "http://localhost:3100";
 pub fn parse_address(address: &str) -> Result<(String, Option<(String, String)>), CliError> {
     // An empty environment variable counts as unset.
     let address = if address.is_empty() { DEFAULT_ADDRESS } else { address };
-    let usage = |why: &str| CliError::Usage(format!("--addr {address:?}: {why}"));
-    // The address may hold a password, so it is only repeated where it does not parse as one with credentials.
+    // Never print the address: it may hold a password, and in a malformed one there is no telling where.
+    let usage = |why: &str| CliError::Usage(format!("--addr: {why}"));
     let uri: Uri = address.parse().map_err(|_| usage("not a URL"))?;
     let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
         return Err(usage("must begin with http:// or https:// and a host"));
@@ -29,7 +29,7 @@ pub fn parse_address(address: &str) -> Result<(String, Option<(String, String)>)
         return Err(usage("must begin with http:// or https://"));
     }
     if uri.query().is_some() {
-        return Err(CliError::Usage("--addr: must not hold a query string".to_owned()));
+        return Err(usage("must not hold a query string"));
     }
     let (credentials, host) = match authority.as_str().rsplit_once('@') {
         None => (None, authority.as_str()),
@@ -39,6 +39,10 @@ pub fn parse_address(address: &str) -> Result<(String, Option<(String, String)>)
             (Some((decode(user), decode(password))), host)
         }
     };
+    // `http://user:pass/word@host` parses with `pass` as its port, and connection errors would print it.
+    if !host.ends_with(']') && host.rsplit_once(':').is_some_and(|(_, port)| !port.bytes().all(|byte| byte.is_ascii_digit())) {
+        return Err(usage("the port is not a number; in a password, write / as %2F and # as %23"));
+    }
     Ok((format!("{scheme}://{host}{}", uri.path().trim_end_matches('/')), credentials))
 }
 
@@ -152,8 +156,27 @@ mod tests {
         check("", DEFAULT_ADDRESS, None);
         check("https://logs.example/loki/", "https://logs.example/loki", None);
         check("http://a:p%40ss@h:1/x", "http://h:1/x", Some(("a", "p@ss")));
+        check("http://[::1]", "http://[::1]", None);
+        check("http://[::1]:3100", "http://[::1]:3100", None);
         for bad in ["localhost:3100", "/x", "ftp://h", "http://h?x=1"] {
             assert_eq!(parse_address(bad).expect_err(bad).exit_code(), 2);
+        }
+    }
+
+    #[test]
+    fn the_error_for_a_malformed_address_has_no_password() {
+        for bad in [
+            "a:secret@h:1",
+            "ftp://a:secret@h",
+            "http://a:secret @h",
+            "http:/a:secret@h",
+            "http://a:secret@h?x=1",
+            "http://a:secret/x@h",
+            "http://a:secret#x@h",
+            "http://a:secret",
+        ] {
+            let message = parse_address(bad).expect_err(bad).to_string();
+            assert!(message.starts_with("--addr: ") && !message.contains("secret"), "{message}");
         }
     }
 }
