@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::{info, warn};
 
-/// Retention class of entries: all of a tenant's entries are kept equally long.
+/// The only retention class. The compactor applies per-stream periods (ADR 0022).
 const CLASS: &str = "default";
 /// Waiting times between attempts of a flush that fails.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
