@@ -1,12 +1,12 @@
-//! Caches of few and large entries.
+//! Caches for a few large entries.
 
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use std::hash::Hash;
 
-/// A cache of so many bytes that keeps an entry even if it takes nearly all of them.
+/// A cache of `bytes` capacity that keeps an entry even if it fills nearly all of it.
 ///
-/// `quick_cache` would cut the size into four parts for each processor, and a part keeps nothing that is larger than itself: it would be read anew each time.
+/// By default `quick_cache` splits the capacity into four shards per CPU, and an entry larger than a shard is never cached.
 pub(crate) fn cache<K, V, W>(items: usize, bytes: u64, weighter: W) -> Cache<K, V, W>
 where
     K: Eq + Hash,

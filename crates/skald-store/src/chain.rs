@@ -1,6 +1,6 @@
 use std::error::Error;
 
-/// An error and what caused it, on one line, for the log.
+/// Formats an error and its causes on one line, for logging.
 pub(crate) fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

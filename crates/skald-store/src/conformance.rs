@@ -1,13 +1,13 @@
-//! The promises of [`ObjectStore`] as a test that any backend can run.
+//! Conformance tests for [`ObjectStore`] backends.
 
 use crate::{ObjectMeta, ObjectStore, StoreError};
 use bytes::Bytes;
 use futures::future::join_all;
 
-/// Racing puts of one name.
+/// Concurrent puts to the same name.
 const RACERS: usize = 16;
 
-/// Checks every promise that a single process can see, under the folder `folder`, which is empty before and after.
+/// Checks every guarantee that a single process can observe. Works in `folder`, which is empty before and after.
 ///
 /// # Panics
 /// When the store breaks a promise.

@@ -9,8 +9,8 @@ const IDENTITY: &str = "skald";
 const LOCK: &str = "lock";
 const FRESH: &str = "skald.new";
 const CLOCK: &str = "clock";
-/// What a directory without identity may hold: a first start may have been cut short, a volume has a folder of its file system's, and objects
-/// may have been restored alone.
+/// Entries allowed in a directory without an identity file: leftovers of an interrupted first start, the file system's own folder, and
+/// objects restored on their own.
 const OURS: [&str; 8] = [LOCK, FRESH, CLOCK, "clock.new", "objects", "cache", "wal", "lost+found"];
 
 /// A data directory, held exclusively by this process until dropped.
@@ -23,21 +23,21 @@ pub struct DataDir {
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
-    /// Another process has it.
+    /// Another process holds the lock.
     #[error("the data directory '{0}' is in use by another process")]
     InUse(PathBuf),
     /// It holds files that are not ours.
     #[error("'{path}' is not a data directory and not empty: it holds '{found}'")]
     Foreign {
         path: PathBuf,
-        /// A name in it.
+        /// One of the unexpected entries.
         found: String,
     },
     /// A later version wrote it.
     #[error("the data directory '{path}' has format {found}, this version knows formats up to {FORMAT}")]
     Newer {
         path: PathBuf,
-        /// Its format.
+        /// The format in the identity file.
         found: u32,
     },
     /// Its identity file is not ours or damaged.
@@ -46,7 +46,6 @@ pub enum DataDirError {
     /// The disk failed.
     #[error("{operation} '{path}'")]
     Io {
-        /// What was tried.
         operation: &'static str,
         path: PathBuf,
         #[source]
@@ -55,7 +54,6 @@ pub enum DataDirError {
 }
 
 impl DataDirError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::InUse(_) | Self::Io { .. } => ErrorKind::Unavailable,
@@ -67,7 +65,7 @@ impl DataDirError {
 }
 
 impl DataDir {
-    /// Locks `path`, made if need be, and reads its identity; a new directory gets a fresh one.
+    /// Creates `path` if needed, locks it and reads its identity. A new directory gets a fresh identity.
     ///
     /// # Errors
     /// See [`DataDirError`].
@@ -99,7 +97,6 @@ impl DataDir {
         Ok(DataDir { path: path.to_owned(), disk_id, _lock: lock })
     }
 
-    /// Identity of the directory.
     pub fn disk_id(&self) -> DiskId {
         self.disk_id
     }
@@ -109,15 +106,15 @@ impl DataDir {
     }
 }
 
-/// Where retention keeps the time that it has reached.
+/// The file in which retention persists its clock.
 pub fn clock_file(data_dir: &Path) -> PathBuf {
     data_dir.join(CLOCK)
 }
 
-/// Writes a small file of a data directory, by way of `<file>.new`: it appears whole or not at all, since a crash must not leave a directory that nobody can open.
+/// Atomically replaces a small file via `<file>.new`, so that a crash cannot leave the data directory unusable.
 ///
 /// # Errors
-/// When the disk fails; an earlier file is as it was then.
+/// When the disk fails. The previous file is unchanged.
 pub fn replace_file(disk: &dyn Disk, file: &Path, bytes: &[u8]) -> io::Result<()> {
     let fresh = file.with_extension("new");
     match disk.remove_file(&fresh) {

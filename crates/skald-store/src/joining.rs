@@ -1,4 +1,4 @@
-//! Stored objects as inputs of a join, which runs on a thread that may wait for the disk.
+//! Stored objects as inputs to a join, which runs on a blocking thread.
 
 use crate::{LocalStore, StoreError};
 use bytes::Bytes;
@@ -21,7 +21,7 @@ pub(crate) enum Place {
     Memory(Bytes),
 }
 
-/// Ends a join when it is dropped.
+/// Cancels a join when dropped.
 #[derive(Default)]
 pub(crate) struct Waiting(Arc<AtomicBool>);
 
@@ -32,7 +32,8 @@ impl Drop for Waiting {
 }
 
 impl Waiting {
-    /// The join, to be run as long as this is held; it gives the sieve back. Takes a second of processor for some 100 MB of lines.
+    /// Returns a closure that runs the join and hands back the sieve. Dropping `self` cancels it. Takes about one CPU second per 100 MB of
+    /// lines.
     pub(crate) fn join<S: Sieve>(
         &self,
         sources: Vec<Source>,

@@ -5,12 +5,12 @@ use std::io;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-/// A store that is not connected yet. Until it is, all calls fail as if it were away.
+/// A store that is connected later. Until then, all calls fail as if it were unreachable.
 #[derive(Default)]
 pub struct LateStore(OnceLock<Arc<dyn ObjectStore>>);
 
 impl LateStore {
-    /// Hands all calls to `store` from now on. Only the first counts.
+    /// Forwards all calls to `store` from now on. Only the first `connect` has an effect.
     pub fn connect(&self, store: Arc<dyn ObjectStore>) {
         let _ = self.0.set(store);
     }

@@ -16,10 +16,11 @@ use std::path::Path;
 use std::sync::Arc;
 use together::Together;
 
-/// Objects as files of a local disk.
+/// Stores objects as files on a local disk.
 ///
-/// `<root>/<name>` holds an object, `<root>/~tmp` what is being put. One process uses a root at a time; the caller holds the lock on it. A name
-/// cannot be an object and a folder of objects at once. Work runs on the spawner's blocking threads, and goes on when its caller stops waiting; a put that shares its syncs with many others may end there, and leave a file in `~tmp` until the next start.
+/// `<root>/<name>` holds an object and `<root>/~tmp` the puts in progress. Only one process may use a root; the caller holds its lock. A
+/// name cannot be both an object and a folder. Work runs on the spawner's blocking threads and continues if the caller is cancelled. The
+/// exception is a put that shares its syncs with others: it may stop early and leave a file in `~tmp` until the next start.
 pub struct LocalStore {
     files: Arc<Files>,
     together: Arc<Together>,
@@ -30,7 +31,7 @@ impl LocalStore {
     /// File in a root that a process may lock; no object can have its name.
     pub const LOCK: &str = crate::name::LOCK;
 
-    /// Opens the store in `root`, which is made when missing; removes what puts left behind that a crash cut short, and empty folders. Blocks.
+    /// Opens the store in `root`, creating it if needed. Removes empty folders and leftovers of puts interrupted by a crash. Blocks.
     ///
     /// # Errors
     /// When the disk fails.
@@ -40,13 +41,13 @@ impl LocalStore {
         Ok(LocalStore { files: Arc::new(files), together: Together::new(disk, root.to_owned()), spawner })
     }
 
-    /// The store in `root` as it is, for reading: nothing is made or removed.
+    /// Opens the store in `root` for reading, without creating or removing anything.
     pub fn inspect(disk: Arc<dyn Disk>, spawner: Arc<dyn Spawner>, root: &Path) -> Self {
         let together = Together::new(disk.clone(), root.to_owned());
         LocalStore { files: Arc::new(Files::inspect(disk, root)), together, spawner }
     }
 
-    /// As [`ObjectStore::get_range`], on the caller's thread, which may wait for the disk.
+    /// Like [`ObjectStore::get_range`], but blocks the calling thread.
     pub(crate) fn get_range_blocking(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
         check_name(name)?;
         self.files.get_range(name, range)
@@ -65,7 +66,7 @@ impl LocalStore {
             return Err(io(source));
         }
         let placed = self.run("put", name, move |files, name| files.place_unsynced(&tmp, name, replace)).await;
-        // A name that is taken is durable, too, before that is said.
+        // Sync even if the name was taken: the existing object must be durable before we report it.
         self.together.sync(&*self.spawner).await.map_err(io)?;
         placed
     }

@@ -18,12 +18,12 @@ pub struct MemoryStore {
 }
 
 impl MemoryStore {
-    /// A store without objects. Those that come have no dates.
+    /// An empty store that records no modification times.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A store without objects, which dates them by `clock`.
+    /// An empty store that takes modification times from `clock`.
     pub fn with_clock(clock: Arc<dyn Clock>) -> Self {
         MemoryStore { clock: Some(clock), ..Self::default() }
     }

@@ -1,20 +1,20 @@
 use crate::StoreError;
 
-/// What S3 allows, and what file systems allow for one segment.
+/// S3's limit for a key, and the file systems' limit for one segment.
 pub(crate) const NAME_LEN_MAX: usize = 1024;
 const SEGMENT_LEN_MAX: usize = 255;
 
-/// Folder in which the local store puts what is being written.
+/// The local store's folder for writes in progress.
 pub(crate) const TMP: &str = "~tmp";
 /// File that locks a local store.
 pub(crate) const LOCK: &str = "~lock";
 
-/// Whether a first segment is the local store's own. No tenant id can hold a tilde.
+/// Whether a first segment is reserved by the local store. Tenant ids cannot contain a tilde.
 pub(crate) fn is_own(segment: &str) -> bool {
     matches!(segment, TMP | LOCK)
 }
 
-/// Refuses what is not the name of an object.
+/// Rejects invalid object names.
 pub(crate) fn check_name(name: &str) -> Result<(), StoreError> {
     let valid_segment = |s: &str| !matches!(s, "" | "." | "..") && s.len() <= SEGMENT_LEN_MAX && !s.contains(char::is_control);
     let taken = name.split('/').next().is_some_and(is_own);
@@ -25,7 +25,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), StoreError> {
     }
 }
 
-/// Refuses what is neither empty nor a folder, ending in `/`. Gives the folder without its last `/`.
+/// Checks that `prefix` is empty or a folder ending in `/`. Returns it without the trailing `/`.
 pub(crate) fn check_prefix(prefix: &str) -> Result<&str, StoreError> {
     if prefix.is_empty() {
         return Ok(prefix);

@@ -1,13 +1,13 @@
-//! A document that is replaced whole: each version stands under the next number, and the highest counts.
+//! A document that is replaced as a whole. Each version is stored under the next number, and the highest is current.
 
 use crate::{ObjectStore, StoreError};
 use bytes::Bytes;
 use skald_model::ErrorKind;
 use std::collections::BTreeMap;
 
-/// Versions that stay for those who listed them and read them a moment later.
+/// Versions kept for readers that have just listed them.
 const KEPT: usize = 8;
-/// How often the newest is looked for while others replace it.
+/// Maximum attempts to read the newest version while others replace it.
 const READS_MAX: usize = 5;
 
 /// Why a document was not read, or not replaced.
@@ -16,20 +16,18 @@ pub enum NumberedError {
     /// The store failed.
     #[error("{verb} '{folder}'")]
     Store {
-        /// What was tried.
         verb: &'static str,
         /// Folder of the document.
         folder: String,
         #[source]
         source: StoreError,
     },
-    /// Each version that was found was gone when it was read.
+    /// Every listed version was deleted before it could be read.
     #[error("'{0}' changes faster than it can be read")]
     Restless(String),
 }
 
 impl NumberedError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store { source, .. } => source.kind(),
@@ -38,7 +36,7 @@ impl NumberedError {
     }
 }
 
-/// A document of a store.
+/// A versioned document in a store.
 #[derive(Clone, Copy)]
 pub struct Numbered<'a> {
     store: &'a dyn ObjectStore,
@@ -47,22 +45,22 @@ pub struct Numbered<'a> {
 }
 
 impl<'a> Numbered<'a> {
-    /// The document whose versions stand in `folder`, which ends with a slash.
+    /// The document whose versions are in `folder`, which must end with a slash.
     pub fn new(store: &'a dyn ObjectStore, folder: &'a str) -> Self {
         Numbered { store, folder, kept: KEPT }
     }
 
-    /// The same document, of which only the newest `versions` stay.
+    /// Keeps only the newest `versions` versions.
     pub(crate) fn keeping(self, versions: usize) -> Self {
         Numbered { kept: versions, ..self }
     }
 
-    /// The number of the newest version; 0 where there is none.
+    /// The newest version number, or 0 if there is none.
     pub(crate) async fn newest_number(&self) -> Result<u64, NumberedError> {
         Ok(self.list().await?.pop_last().map_or(0, |(number, _)| number))
     }
 
-    /// The newest version and its number; nothing where there is none.
+    /// The newest version and its number, if any.
     ///
     /// # Errors
     /// See [`NumberedError`].
@@ -76,15 +74,15 @@ impl<'a> Numbered<'a> {
         Err(NumberedError::Restless(self.folder.to_owned()))
     }
 
-    /// Puts the version that follows the one with the number before. False when another one was faster: nothing of this one is in force then. The text has something
-    /// that was drawn for this put, which tells it from those of others.
+    /// Publishes version `number` as the successor of `number - 1`. Returns `false` if another writer took that number or has published a
+    /// higher one. `text` must contain a random id that distinguishes this put from others.
     ///
     /// # Errors
-    /// When the store fails. The version may be in force nevertheless, now or later.
+    /// When the store fails. The version may still take effect, now or later.
     pub async fn publish(&self, number: u64, text: Bytes) -> Result<bool, NumberedError> {
         let put = self.store.put_if_absent(&self.name(number), text.clone()).await;
         let mut listed = self.list().await?;
-        // Who knew an old version may have found its number free only because that version was removed.
+        // A stale writer may have found its number free only because that version was already deleted.
         if listed.last_key_value().is_some_and(|(newest, _)| *newest > number) {
             return Ok(false);
         }
@@ -97,7 +95,7 @@ impl<'a> Numbered<'a> {
         while listed.len() > self.kept
             && let Some((old, _)) = listed.pop_first()
         {
-            // What stays goes with the next version.
+            // Best effort; the next publish tries again.
             let _ = self.store.delete(&self.name(old)).await;
         }
         Ok(true)
@@ -111,14 +109,14 @@ impl<'a> Numbered<'a> {
         NumberedError::Store { verb, folder: self.folder.to_owned(), source }
     }
 
-    /// Numbers and sizes of the versions that are there.
+    /// Numbers and sizes of the stored versions.
     async fn list(&self) -> Result<BTreeMap<u64, u64>, NumberedError> {
         let listed = self.store.list(self.folder).await.map_err(|source| self.failed("list", source))?;
         let number = |name: &str| name.strip_prefix(self.folder)?.parse::<u64>().ok();
         Ok(listed.into_iter().filter_map(|meta| Some((number(&meta.name)?, meta.size))).collect())
     }
 
-    /// A version that was listed; nothing when it is gone.
+    /// Reads a listed version. `None` if it has been deleted.
     async fn read(&self, number: u64, size: u64) -> Result<Option<Bytes>, NumberedError> {
         match self.store.get_range(&self.name(number), 0..size).await {
             Ok(bytes) => Ok(Some(bytes)),

@@ -2,10 +2,9 @@ use skald_model::{Day, DiskId, Generation, GenerationPart, TenantId, Timestamp};
 use std::fmt;
 use std::str::FromStr;
 
-/// A tenant's UTC day: what has an index and a manifest of its own. Its folder in the store is `<tenant>/<day>`.
+/// A tenant's UTC day, which has its own index and manifest. Its folder in the store is `<tenant>/<day>`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TableId {
-    /// Owner.
     pub tenant: TenantId,
     /// UTC day of all entries.
     pub day: Day,
@@ -20,7 +19,7 @@ impl fmt::Display for TableId {
 /// Name of a data object.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectName {
-    /// The table that all of its entries are of.
+    /// The table that all its entries belong to.
     pub table: TableId,
     /// Who wrote it, and from what.
     pub origin: Origin,
@@ -31,22 +30,21 @@ pub struct ObjectName {
 /// Where the rows of a data object come from.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Origin {
-    /// Flushed: `<table>/incoming/<disk>-<generation>-<part>-<class>`. Of several generations that were merged before they left the disk:
-    /// `<table>/incoming/<disk>-<generation>-<part>+<generation>-<part>-<class>`, first and last. `~<attempt>` stands behind it where another object
-    /// had the name already.
+    /// Flushed: `<table>/incoming/<disk>-<generation>-<part>-<class>`. Generations joined before upload give the first and the last:
+    /// `<table>/incoming/<disk>-<generation>-<part>+<generation>-<part>-<class>`. `~<attempt>` is appended if the name was already taken.
     Incoming {
         /// Disk of the writer.
         disk: DiskId,
-        /// First rows.
+        /// First generation part in the object.
         first: GenerationPart,
-        /// Last rows; the first ones, unless it was merged.
+        /// Equal to `first` unless the object was joined.
         last: GenerationPart,
         /// 0 unless the name was taken.
         attempt: u32,
     },
-    /// Merged by the compactor: `<table>/merged/<id>-<class>`. Live only where a manifest names it.
+    /// Merged by the compactor: `<table>/merged/<id>-<class>`. Live only if a manifest names it.
     Merged {
-        /// Drawn at random.
+        /// Random.
         id: u128,
     },
 }
@@ -62,12 +60,12 @@ impl ObjectName {
         ObjectName { table, origin: Origin::Incoming { disk, first: at, last: at, attempt: 0 }, class: class.to_owned() }
     }
 
-    /// Whether it was flushed: such an object is live by existing.
+    /// Whether it was flushed. Such an object needs no manifest to be live.
     pub fn is_incoming(&self) -> bool {
         matches!(self.origin, Origin::Incoming { .. })
     }
 
-    /// A name that no other object can have had, for one who does not know which names are taken.
+    /// A name that cannot have been used before, for callers that do not know which names are taken.
     pub(crate) fn attempt_at(&self, now: Timestamp) -> Self {
         let mut name = self.clone();
         if let Origin::Incoming { attempt, .. } = &mut name.origin {
@@ -76,7 +74,7 @@ impl ObjectName {
         name
     }
 
-    /// The disk that it was flushed from; nothing where it was merged from those of all.
+    /// The disk it was flushed from, or `None` for a merged object.
     pub fn disk(&self) -> Option<DiskId> {
         match self.origin {
             Origin::Incoming { disk, .. } => Some(disk),
@@ -84,7 +82,7 @@ impl ObjectName {
         }
     }
 
-    /// The disk and the one part of a generation whose rows it holds, if there is but one. That part then answers for it.
+    /// The disk and generation part, if the object holds the rows of exactly one part. An answer that covers that part covers the object.
     pub fn flushed_from(&self) -> Option<(DiskId, GenerationPart)> {
         match self.origin {
             Origin::Incoming { disk, first, last, .. } if first == last => Some((disk, first)),
@@ -92,7 +90,7 @@ impl ObjectName {
         }
     }
 
-    /// The highest generation of `disk` whose rows it holds, as far as its name tells.
+    /// The highest generation of disk `of` in the object, judging by its name.
     pub fn last_generation(&self, of: DiskId) -> Option<Generation> {
         match self.origin {
             Origin::Incoming { disk, last, .. } if disk == of => Some(last.generation),
@@ -100,7 +98,7 @@ impl ObjectName {
         }
     }
 
-    /// Whether both names are for the same rows, one of them where the other was taken.
+    /// Whether both names are attempts to store the same rows.
     pub(crate) fn is_attempt_of(&self, other: &Self) -> bool {
         let rows = |name: &Self| match name.origin {
             Origin::Incoming { disk, first, last, .. } => Some((disk, first, last)),
@@ -141,7 +139,7 @@ impl FromStr for ObjectName {
 
     fn from_str(text: &str) -> Result<Self, NotAnObjectName> {
         let parsed = parse(text).ok_or(NotAnObjectName)?;
-        // One object, one name: what prints otherwise is not ours.
+        // Accept only the canonical spelling, so that each object has one name.
         if parsed.to_string() == text { Ok(parsed) } else { Err(NotAnObjectName) }
     }
 }

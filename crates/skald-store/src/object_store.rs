@@ -9,21 +9,23 @@ use std::time::Duration;
 
 /// Named, immutable byte strings.
 ///
-/// Names are `/`-separated paths of segments that are neither empty nor `.` nor `..`, without control characters, up to 255 bytes a segment and 1024
-/// in all; `~tmp` and `~lock` are no first segments. A backend may refuse a name that is a folder of other objects, or that lies in an object. A put is atomic: a name is either not there or
-/// has all its bytes, and once a put has returned it survives a power cut; when `put_if_absent` is refused, the existing object is durable too.
-/// Implemented by the local file backend, by S3, and by the fakes; the suite in [`crate::conformance`] runs on all of them.
+/// Names are `/`-separated paths of up to 1024 bytes. A segment has up to 255 bytes and no control characters, and is not empty, `.` or
+/// `..`. `~tmp` and `~lock` are reserved as first segments. A backend may reject a name that is a folder of other objects, or that is
+/// nested under an object.
+/// A put is atomic, and durable once it returns. When `put_if_absent` is refused, the existing object is durable too.
+/// Implemented by the local file backend, S3 and the fakes; the suite in [`crate::conformance`] runs on all of them.
 #[async_trait]
 pub trait ObjectStore: Send + Sync + 'static {
-    /// Stores `bytes` under `name`, replacing what is there. After a failure it may be stored nevertheless, now or later.
+    /// Stores `bytes` under `name`, replacing any existing object. A failed put may still take effect, now or later.
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError>;
     /// Stores `bytes` under `name`; [`StoreError::AlreadyExists`] when the name is taken. Of racing calls exactly one succeeds.
     ///
-    /// After a failure ([`StoreError::is_answer`] is false) it may be stored nevertheless, now or later. So `AlreadyExists` in answer to another
-    /// call with the same bytes may mean the caller's own object. Who needs to know compares: data objects by the digest in their footer, others by
-    /// bytes into which the caller put an id drawn for this put. Bytes that another racer may have, too, do not tell who won.
+    /// A failed put ([`StoreError::is_answer`] is false) may still take effect, now or later, so `AlreadyExists` on a retry may refer to
+    /// the caller's own object. To find out, compare the footer digest of a data object, or embed a unique id in other objects and compare
+    /// bytes. Bytes that another writer could also have put do not show who won.
     async fn put_if_absent(&self, name: &str, bytes: Bytes) -> Result<(), StoreError>;
-    /// The bytes of `range`; [`StoreError::NotFound`] without the name, [`StoreError::OutOfRange`] when the object ends before the range does.
+    /// Reads `range`. Returns [`StoreError::NotFound`] if the object is missing, [`StoreError::OutOfRange`] if the range extends past its
+    /// end.
     async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError>;
     /// The bytes of several ranges of one object, in the order asked; fails as [`ObjectStore::get_range`] does.
     async fn get_ranges(&self, name: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, StoreError> {
@@ -33,8 +35,8 @@ pub trait ObjectStore: Send + Sync + 'static {
         }
         Ok(parts)
     }
-    /// Names that begin with `prefix` (a whole folder, ending in `/`, or empty for all), with their sizes, sorted by name. No name is looked at later
-    /// than one in a folder that comes behind its own: a listing that misses `a/x`, since it was removed, shows what was put into `b/` before that.
+    /// Lists names and sizes under `prefix` (a folder ending in `/`, or empty for all), sorted by name. Folders are scanned in name order:
+    /// a listing that misses `a/x` because it was deleted shows everything put into `b/` before that deletion.
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError>;
     /// Names of the folders directly in `prefix`, sorted. Some servers also list folders that have become empty. A remote store answers this without listing
     /// the objects inside, so a wrapper must forward the call.
@@ -43,7 +45,7 @@ pub trait ObjectStore: Send + Sync + 'static {
         let folders: BTreeSet<&str> = listed.iter().filter_map(|meta| Some(meta.name.strip_prefix(prefix)?.split_once('/')?.0)).collect();
         Ok(folders.into_iter().map(str::to_owned).collect())
     }
-    /// Removes a name; no error when it is not there. Once it has returned, the name does not come back after a power cut.
+    /// Deletes a name. A missing name is not an error. The deletion is durable once this returns.
     async fn delete(&self, name: &str) -> Result<(), StoreError>;
     /// Removes several names, as [`ObjectStore::delete`] does. On an error some may be gone; calling again is safe.
     async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
@@ -52,29 +54,28 @@ pub trait ObjectStore: Send + Sync + 'static {
         }
         Ok(())
     }
-    /// Says how large an object is of which parts are being read. A store with a cache may then fetch it whole when that is cheaper.
+    /// Hints at the size of an object that is being read in parts, so that a caching store can fetch it whole when that is cheaper.
     fn note_size(&self, _name: &str, _size: u64) {}
-    /// As [`ObjectStore::get_range`] for a [stored](ObjectStore::is_stored) object, neither from a cache nor into one.
+    /// Like [`ObjectStore::get_range`] for a [stored](ObjectStore::is_stored) object, but neither reads nor fills a cache.
     async fn get_uncached(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
         self.get_range(name, range).await
     }
-    /// Whether reads of an object may be answered from a copy.
+    /// Whether reads of an object may be served from a cached copy.
     fn may_read_copy(&self, _name: &str) -> bool {
         false
     }
-    /// Says that bytes read of an object were damaged: its copy, if there is one, is not read again.
+    /// Drops any cached copy of an object. Called after a read returned damaged bytes.
     async fn forget_copy(&self, _name: &str) {}
-    /// The store itself, if all objects are files of this machine, which can be read without waiting for anything else.
+    /// Returns the store itself if all objects are local files, so that reads wait only for the disk.
     fn as_files(self: Arc<Self>) -> Option<Arc<LocalStore>> {
         None
     }
-    /// Whether an object that is there has reached the place where it is to stay, so that others may be told of it.
+    /// Whether an existing object has reached its final location and may be announced to others.
     fn is_stored(&self, _name: &str) -> bool {
         true
     }
 }
 
-/// A name in the store and how large it is.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectMeta {
     pub name: String,
@@ -84,7 +85,7 @@ pub struct ObjectMeta {
     pub modified: Timestamp,
 }
 
-/// Why the store did not do it.
+/// An object store error.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// No object of that name.
@@ -106,7 +107,6 @@ pub enum StoreError {
     /// Disk or network failed.
     #[error("{operation} object '{name}'")]
     Io {
-        /// What was tried.
         operation: &'static str,
         name: String,
         #[source]
@@ -115,13 +115,12 @@ pub enum StoreError {
     /// No answer came in time.
     #[error("{operation} object '{name}': no answer within {} ms", after.as_millis())]
     TimedOut {
-        /// What was tried.
         operation: &'static str,
         name: String,
-        /// How long it was waited for.
+        /// How long we waited.
         after: Duration,
     },
-    /// The store was not asked at all, since too many requests before failed.
+    /// The circuit breaker is open, so no request was sent.
     #[error(transparent)]
     Resting(Box<RestingStore>),
     /// A remote store failed, or refused.
@@ -129,26 +128,25 @@ pub enum StoreError {
     Remote(Box<RemoteFailure>),
 }
 
-/// A request for which the store was not asked, since too many before failed.
+/// A request that the circuit breaker rejected.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{operation} object '{name}': the store is not asked for another {} s, since it failed too often for {} s; the last failure was to {last}",
     retry_in.as_secs_f32().ceil(), failing_for.as_secs()
 )]
 pub struct RestingStore {
-    /// What was to be done.
     pub operation: &'static str,
     pub name: String,
-    /// How long ago that began.
+    /// How long the store has been failing.
     pub failing_for: Duration,
-    /// When it is tried again.
+    /// Time until the next attempt is allowed.
     pub retry_in: Duration,
-    /// The failure after which it began.
+    /// The most recent failure.
     pub last: String,
 }
 
 impl StoreError {
-    /// What the caller can do about it: `Unavailable` is worth another try, the others are not.
+    /// Only `Unavailable` is worth retrying.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::NotFound(_) => ErrorKind::NotFound,
@@ -158,7 +156,7 @@ impl StoreError {
         }
     }
 
-    /// Whether the store knows that it is so: trying again gets the same. All else are failures.
+    /// Whether this is a definite answer from the store, which a retry would repeat. All other errors are failures.
     pub fn is_answer(&self) -> bool {
         match self {
             Self::NotFound(_) | Self::AlreadyExists(_) | Self::OutOfRange { .. } | Self::InvalidName(_) => true,
@@ -167,7 +165,7 @@ impl StoreError {
         }
     }
 
-    /// Whether it is certain that nothing was done, nor will be.
+    /// Whether the call certainly had no effect and never will.
     pub fn is_undone(&self) -> bool {
         match self {
             Self::Resting(_) => true,
@@ -177,7 +175,7 @@ impl StoreError {
         }
     }
 
-    /// How long the store asks to be left alone, where it said so.
+    /// How long to wait before retrying, if known.
     pub fn retry_in(&self) -> Option<Duration> {
         match self {
             Self::Resting(resting) => Some(resting.retry_in),

@@ -1,6 +1,6 @@
 use std::fmt;
 
-/// What an object store is asked to do.
+/// The kind of an object store call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Operation {
     /// [`crate::ObjectStore::put`].
@@ -16,7 +16,6 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// All of them.
     pub const ALL: [Operation; 5] = [Self::Put, Self::PutIfAbsent, Self::Get, Self::List, Self::Delete];
 
     /// Its name in errors and metrics.

@@ -1,4 +1,4 @@
-//! Tries out whether a store keeps racing writers apart.
+//! Checks that a store's put-if-absent is atomic.
 
 use crate::{ObjectStore, StoreError};
 use bytes::Bytes;
@@ -6,38 +6,37 @@ use futures::future::join_all;
 use skald_model::ErrorKind;
 use skald_model::seam::Random;
 
-/// Folder of the objects that are raced for.
+/// Folder of the probe objects.
 pub const FOLDER: &str = "~probe/";
-/// Races, each for a name of its own.
+/// Number of races, each for a different name.
 const ROUNDS: usize = 3;
 /// Puts that race for a name.
 const RACERS: usize = 6;
 
-/// Why a store was not found to keep racing writers apart.
+/// Why the probe failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProbeError {
     #[error(
         "the object store does not keep writers apart: of {RACERS} that raced to put '{name}' if it was absent, {won} were told that they won"
     )]
     Winners {
-        /// What was raced for.
         name: String,
-        /// How many were told that they won.
+        /// Number of puts that reported success.
         won: usize,
     },
-    /// It tells one and keeps another.
+    /// One put reported success, but the store kept different bytes.
     #[error("the object store does not keep writers apart: '{name}' has other bytes than those of the one put that won")]
     Overwritten {
-        /// What was raced for.
+        /// The probe object.
         name: String,
     },
-    /// The store failed before this could be told, or refused.
+    /// The store failed or refused before the probe finished.
     #[error("try out whether the object store keeps writers apart")]
     Store(#[source] StoreError),
 }
 
 impl ProbeError {
-    /// What the caller can do about it: `Unavailable` is worth another try.
+    /// `Unavailable` is worth retrying.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Winners { .. } | Self::Overwritten { .. } => ErrorKind::NotImplemented,
@@ -46,19 +45,19 @@ impl ProbeError {
     }
 }
 
-/// Proves by racing puts that of several calls of [`ObjectStore::put_if_absent`] one succeeds, and that its bytes are kept.
+/// Races several calls of [`ObjectStore::put_if_absent`] and checks that exactly one succeeds and that its bytes are stored.
 ///
-/// The names are drawn at random and removed again; what a crash or a late answer leaves behind is a few bytes in [`FOLDER`] that nobody reads.
-/// `store` is the one that is used later, with its retries: a race that fails for want of them proves nothing.
+/// Probe objects have random names and are deleted afterwards. A crash or a late put leaves only a few unused bytes in [`FOLDER`]. Pass the
+/// store that will be used later, with its retries: a race that fails without them proves nothing.
 ///
 /// # Errors
-/// [`ProbeError`]; where its kind is `Unavailable`, try again, otherwise do not use the store.
+/// [`ProbeError`]. Retry if its kind is `Unavailable`; otherwise do not use the store.
 pub async fn prove_put_if_absent(store: &dyn ObjectStore, random: &dyn Random) -> Result<(), ProbeError> {
     for _ in 0..ROUNDS {
         let id = random.next_id();
         let name = format!("{FOLDER}{id:032x}");
         let raced = race(store, &name, id).await;
-        // The store need not have let go of it for the proof to hold, nor would anybody miss it.
+        // Best effort: the result does not depend on the cleanup.
         let _ = store.delete(&name).await;
         raced?;
     }
@@ -101,7 +100,7 @@ mod tests {
         block_on(prove_put_if_absent(store, &*SimWorld::new(1).random))
     }
 
-    /// Lets the first so many of all puts win.
+    /// Lets the first `winners` puts succeed.
     struct Lax {
         inner: MemoryStore,
         winners: usize,

@@ -3,48 +3,47 @@ use std::error::Error;
 use std::fmt;
 use std::time::Duration;
 
-/// A request that a remote store did not do.
+/// A failed request to a remote store.
 #[derive(Debug, thiserror::Error)]
 #[error("{operation} of '{object}': {problem}{}", Behind(.answer))]
 pub struct RemoteFailure {
-    /// The request, in the store's word for it, such as `PutObject`.
+    /// The store's name for the request, such as `PutObject`.
     pub operation: &'static str,
-    /// What it was for, with the bucket: `s3://bucket/prefix/name`.
+    /// The target, including the bucket: `s3://bucket/prefix/name`.
     pub object: String,
-    /// What went wrong.
     pub problem: RemoteProblem,
-    /// What the store said, when it answered.
+    /// The store's response, if there was one.
     pub answer: Option<RemoteAnswer>,
     /// Cause, when there was no answer.
     #[source]
     pub source: Option<Box<dyn Error + Send + Sync>>,
 }
 
-/// Kinds of failures. The first eight are worth another try; the others need someone to change something.
+/// Kinds of failure. The first eight are transient; the others need an operator.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RemoteProblem {
-    /// Another put or delete of the same name was under way. Nobody knows yet which of them the store has done.
+    /// A concurrent put or delete of the same name. It is not known yet which one won.
     #[error("another put or delete of the name was under way")]
     Conflict,
     /// Too many requests.
     #[error("the store asks to slow down")]
     Throttled,
-    /// Nothing came within the time allowed. The request may have been done.
+    /// The request timed out. It may have taken effect.
     #[error("no answer in time")]
     Timeout,
-    /// The connection was not made, or it broke. The request may have been done.
+    /// The connection failed or broke. The request may have taken effect.
     #[error("no connection to the store")]
     Unreachable,
-    /// The store says that it has a fault. The request may have been done.
+    /// The store reported an internal error. The request may have taken effect.
     #[error("the store failed")]
     Failed,
-    /// The answer is not whole, or not one to this request.
+    /// The response is incomplete or does not match the request.
     #[error("the answer is not whole")]
     Broken,
     /// Something else answered, such as a proxy.
     #[error("the answer is not one of an object store: check storage.s3.endpoint and what stands before it")]
     NotAStore,
-    /// Whoever gives credentials did not answer.
+    /// The credentials provider did not respond.
     #[error("the credentials could not be had")]
     CredentialsUnavailable,
     /// There are no credentials.
@@ -56,37 +55,36 @@ pub enum RemoteProblem {
     /// The secret key does not belong to the access key.
     #[error("the secret key is wrong")]
     WrongSecretKey,
-    /// The credentials may not do that.
+    /// The credentials lack permission.
     #[error("access denied")]
     Denied,
     /// No such bucket.
     #[error("the bucket does not exist")]
     NoBucket,
-    /// The bucket lies elsewhere.
+    /// The bucket is in another region.
     #[error("the bucket is in {}: set storage.s3.region", .0.as_ref().map_or("another region".to_owned(), |region| format!("region '{region}'")))]
     WrongRegion(Option<String>),
-    /// Anything else that the store will not do.
+    /// Any other refusal.
     #[error("the store refuses the request")]
     Refused,
 }
 
-/// What a store said to a request that it did not do.
+/// A store's error response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteAnswer {
     /// HTTP status.
     pub status: u16,
     /// The store's code, such as `SlowDown`.
     pub code: Option<String>,
-    /// The store's words.
+    /// The store's error message.
     pub message: Option<String>,
-    /// By which the store's owner finds the request.
+    /// Identifies the request to the store's operator.
     pub request_id: Option<String>,
-    /// How long the store asks to be left alone.
+    /// How long the store asks us to wait.
     pub retry_after: Option<Duration>,
 }
 
 impl RemoteProblem {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Conflict
@@ -107,12 +105,12 @@ impl RemoteProblem {
         }
     }
 
-    /// Whether the same request may succeed later without anybody's doing.
+    /// Whether the failure is transient.
     pub fn may_pass(&self) -> bool {
         self.kind() == ErrorKind::Unavailable
     }
 
-    /// Whether it is certain that the request was not done, nor will be.
+    /// Whether the request certainly had no effect and never will.
     pub fn is_undone(&self) -> bool {
         match self {
             Self::Timeout | Self::Unreachable | Self::Failed | Self::Broken | Self::NotAStore => false,
@@ -162,7 +160,7 @@ impl fmt::Display for RemoteAnswer {
     }
 }
 
-/// An answer in brackets, or nothing.
+/// Displays the response in brackets, if there is one.
 struct Behind<'a>(&'a Option<RemoteAnswer>);
 
 impl fmt::Display for Behind<'_> {

@@ -6,9 +6,7 @@ use std::str::FromStr;
 /// Name of any file of a table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum TableFile {
-    /// A data object.
     Object(ObjectName),
-    /// An index file.
     Index(IndexName),
     Manifest(ManifestName),
 }
@@ -16,9 +14,9 @@ pub enum TableFile {
 /// Name of an index file: `<table>/index/<id>`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct IndexName {
-    /// The table whose streams it leads to.
+    /// The table that it indexes.
     pub table: TableId,
-    /// Drawn at random.
+    /// Random.
     pub id: u128,
 }
 
@@ -32,7 +30,6 @@ pub struct ManifestName {
 }
 
 impl TableFile {
-    /// The table that it is of.
     pub fn table(&self) -> &TableId {
         match self {
             TableFile::Object(name) => &name.table,
@@ -73,7 +70,7 @@ impl FromStr for TableFile {
             let name = ManifestName { table, number: file.parse().map_err(|_| NotAnObjectName)? };
             (TableFile::Manifest(name.clone()), name.to_string())
         };
-        // One file, one name: what prints otherwise is not ours.
+        // Accept only the canonical spelling, so that each file has one name.
         if printed == text { Ok(parsed) } else { Err(NotAnObjectName) }
     }
 }

@@ -61,7 +61,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Lists the next batch of tables that nobody has asked for, newest first, so that the compactor gets to see every table.
+    /// Lists the next batch of tables that have not been used yet, newest first, so that the compactor eventually sees every table.
     pub async fn list_more(&self) {
         let tables: usize = self.live.read().values().map(BTreeMap::len).sum();
         self.list_where(tables.div_ceil(BATCHES).max(BATCH_MIN), Slot::needs_listing).await;
@@ -128,15 +128,16 @@ impl Catalog {
         stream::iter(due).for_each_concurrent(BACKGROUND_MAX, |id| async move { self.load_if(&id, is_due).await }).await;
     }
 
-    /// Updates a table from a listing made under its turn, and returns the objects that are no longer live. `retired` are names that this process is about
-    /// to delete.
+    /// Updates a table from a listing made under its `turn` lock, and returns the objects that are no longer live. `retired` are names that
+    /// this process is about to delete.
     pub(super) fn take_listing(&self, slot: &mut Slot, listing: Listing, retired: &HashSet<String>) -> Vec<Arc<DataObject>> {
         slot.files = stored_files(&listing);
         let Some(own_disks) = &self.own_disks else { return Vec::new() };
         let is_first = slot.listed == Listed::Never;
         slot.listed = Listed::Until(self.clock.monotonic() + self.reuse_time(slot.table.id.day, &listing));
 
-        // A lost object stays live where there are readers, so that answers warn of it. But if its manifest is gone too, retention has deleted the day.
+        // If this process has readers, a lost object stays live so that answers warn about it. But if its manifest is gone too, retention
+        // has deleted the day.
         let was_deleted = slot.files.newest() < slot.table.manifest;
         let listed: HashSet<&str> = listing.incoming.iter().map(|(_, meta)| meta.name.as_str()).collect();
         let is_gone = |object: &mut Arc<DataObject>| {
@@ -155,7 +156,7 @@ impl Catalog {
                 found.push(self.count_in(name, meta.size));
             }
         }
-        // What was stored before the start is older than what waits in the queue.
+        // Objects stored before startup are older than the queued ones.
         let objects = &mut Arc::make_mut(&mut slot.table).objects;
         let at = if is_first { 0 } else { objects.len() };
         objects.splice(at..at, found);

@@ -1,4 +1,4 @@
-//! What an ingester tells of its data objects to readers that have a catalogue of their own.
+//! The data objects that an ingester reports to readers with their own catalogue.
 
 use super::{Catalog, DataObject};
 use crate::ObjectName;
@@ -6,7 +6,7 @@ use skald_model::{Day, TenantId, TimeRange, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// For how long an upload is told of. A listing serves for half of it.
+/// How long an upload is reported. A listing is valid for half this time.
 const TOLD: Duration = Duration::from_secs(7200);
 
 impl Catalog {
@@ -15,8 +15,7 @@ impl Catalog {
         let _ = object.stored_at.set(self.clock.monotonic());
     }
 
-    /// Forgets objects that are in the store, for a process that keeps only what it flushed itself lately: those uploaded long ago, and those that were stored
-    /// before it began.
+    /// Forgets objects uploaded long ago or stored before startup. For a process that tracks only its own recent flushes.
     pub fn forget_stored(&self) {
         let now = self.clock.monotonic();
         let is_old = |object: &DataObject| object.stored_at.get().is_none_or(|at| now.saturating_sub(*at) > TOLD);
@@ -27,8 +26,8 @@ impl Catalog {
         }
     }
 
-    /// Name and size of the tenant's live objects that may have entries in `range`, and whether each is stored or waits to be; and for how long back these are all
-    /// that this process stored.
+    /// Returns `(name, size, is_stored)` for the tenant's live objects that may have entries in `range`, and how far back this list covers
+    /// everything that this process stored.
     pub fn flushed_lately(&self, tenant: &TenantId, range: TimeRange) -> (Vec<(String, u64, bool)>, Duration) {
         let reaches_back = self.clock.monotonic().saturating_sub(self.opened).min(TOLD);
         if range.is_empty() {
@@ -41,7 +40,7 @@ impl Catalog {
         (told.collect(), reaches_back)
     }
 
-    /// The object of this name, if it waits to be uploaded, or was a moment ago.
+    /// The object with this name, if it is in the upload queue or has only just been uploaded.
     pub fn queued(&self, name: &ObjectName) -> Option<Arc<DataObject>> {
         let is_it = |object: &&Arc<DataObject>| object.name == *name;
         let live = self.with_slot(&name.table, |slot| slot.table.objects.iter().find(is_it).cloned()).flatten();

@@ -1,4 +1,4 @@
-//! Manifests of tables: read when a table is first needed.
+//! Loads a table's manifest on first use.
 
 use super::slot::{Listed, ManifestState, Slot};
 use super::swap::covers;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// Manifests that are read at a time.
+/// Maximum concurrent manifest reads.
 pub(super) const LOADS_MAX: usize = 16;
 /// Time before a table that could not be loaded is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -25,13 +25,13 @@ enum Newest {
 }
 
 impl Catalog {
-    /// The table, with its newest manifest read. `None` when it has nothing.
+    /// Returns the table after loading its newest manifest, or `None` if it is empty.
     pub async fn table(&self, id: &TableId) -> Option<Arc<Table>> {
         self.read_manifest(id).await;
         self.known_table(id)
     }
 
-    /// The table as far as it is known without reading.
+    /// Returns the table as currently known, without I/O.
     pub fn known_table(&self, id: &TableId) -> Option<Arc<Table>> {
         self.with_slot(id, |slot| slot.table.clone())
     }
@@ -120,7 +120,7 @@ impl Catalog {
         }
     }
 
-    /// Applies a manifest, and returns the objects that are no longer live. `object` makes one that only the manifest names.
+    /// Applies a manifest and returns the objects that are no longer live. `object` constructs those known only from the manifest.
     pub(super) fn follow_in(
         &self,
         slot: &mut Slot,
@@ -147,10 +147,10 @@ impl Catalog {
             }
             is_live
         });
-        // Also those that were not listed: that one is missing must show when it is read.
+        // Include objects that were not listed, so that a missing one is reported when it is read.
         let beside = content.objects.iter().filter(|file| missing.contains(file.name.as_str()));
         let beside = beside.filter_map(|file| Some((file.name.parse::<ObjectName>().ok()?, file.size)));
-        // One that was joined with others on its way to the store was named while its folder was the store.
+        // Skip objects that were joined during upload. The manifest named them back when the local folder was the store.
         let beside = beside.filter(|(name, _)| !table.objects.iter().any(|joined| covers(&joined.name, name)));
         let merged = beside.map(|(name, size)| object(name, size));
         let merged: Vec<_> = merged.inspect(|object| object.set_named(true)).collect();
@@ -158,7 +158,7 @@ impl Catalog {
         for object in &table.objects {
             content.rows.get(&object.path).iter().for_each(|rows| object.set_rows(**rows));
         }
-        // Those that came after the manifest stay behind all that it names.
+        // Objects newer than the manifest sort after those it names.
         table.objects.sort_by_key(|object| places.get(object.path.as_str()).copied().unwrap_or(usize::MAX));
         slot.files.others.extend(gone.iter().map(|object| object.path.clone()));
         gone

@@ -1,4 +1,4 @@
-//! Making one object of several stored ones.
+//! Merges stored objects.
 
 use super::{Catalog, DataObject, ReadError};
 use crate::hash_chain::Hash;
@@ -12,40 +12,37 @@ use std::sync::Arc;
 /// Bytes of an object that are fetched or hashed at a time.
 const PIECE: u64 = 8 << 20;
 
-/// What came of a merge.
 pub struct Merged<S> {
-    /// The new object and its hash. None where nothing is left.
+    /// The new object and its hash, or `None` if no entries are left.
     pub object: Option<(EncodedObject, Hash)>,
-    /// Of the sources, in their order.
+    /// Hashes of the sources, in order.
     pub hashes: Vec<Hash>,
-    /// The sieve, with what it has counted.
+    /// The sieve, with its counts.
     pub sieve: S,
 }
 
 /// Why objects were not merged.
 #[derive(Debug, thiserror::Error)]
 pub enum MergeError {
-    /// The store did not give one.
+    /// A source could not be read from the store.
     #[error("read a data object to merge it")]
     Read(#[from] ReadError),
-    /// One is damaged, or does not belong to the others.
+    /// A source is damaged or does not belong with the others.
     #[error("merge data objects")]
     Join(#[from] JoinError),
-    /// The disk did not give all of one.
+    /// A source could not be read from disk in full.
     #[error("read data object '{path}' to hash it")]
     Unreadable {
-        /// Its name.
         path: String,
         #[source]
         source: crate::StoreError,
     },
-    /// The process stops.
+    /// The process is shutting down.
     #[error("merging was stopped")]
     Stopped,
 }
 
 impl MergeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Read(source) => source.kind(),
@@ -55,7 +52,7 @@ impl MergeError {
         }
     }
 
-    /// Name of the object that cannot be merged, now or later.
+    /// Name of the object that makes the merge fail permanently.
     pub fn culprit(&self) -> Option<&str> {
         match self {
             Self::Read(ReadError::Damaged { path, .. }) | Self::Unreadable { path, .. } => Some(path),
@@ -67,10 +64,10 @@ impl MergeError {
 }
 
 impl Catalog {
-    /// One object with all entries of `sources` that `sieve` leaves, each once: streams by their labels, entries by their time. It stands
-    /// nowhere yet; see [`Catalog::put_merged`].
+    /// Merges the entries of `sources` that `sieve` keeps into one object, deduplicated and sorted by labels, then time. The result is not
+    /// stored yet; see [`Catalog::put_merged`].
     ///
-    /// Memory: the new object, a block of each source, and, where the store is remote, the sources as they are stored.
+    /// Memory use: the new object, one block per source and, with a remote store, the encoded sources.
     ///
     /// # Errors
     /// See [`MergeError`].
@@ -116,7 +113,7 @@ impl Catalog {
 }
 
 impl Source {
-    /// Blocks on the disk.
+    /// Does blocking disk I/O.
     fn hash(&self) -> Result<Hash, MergeError> {
         let files = match &self.place {
             Place::Memory(bytes) => return Ok(Hash::of(bytes)),

@@ -4,7 +4,6 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-/// Every metric of the catalogue.
 #[derive(Clone)]
 pub struct Metrics {
     pub(super) objects: Gauge,
@@ -20,7 +19,6 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry, sizes: CacheSizes) -> Self {
         let metrics = Metrics {
             objects: Gauge::default(),

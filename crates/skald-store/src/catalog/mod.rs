@@ -49,9 +49,9 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tracing::warn;
 
-/// How long the files of what was joined and uploaded stay for readers in other processes, who cannot be seen.
+/// How long the sources of a joined upload are kept for readers in other processes, which we cannot track.
 const READERS_ELSEWHERE: Duration = Duration::from_secs(300);
-/// Names tried for an object whose first name another object has.
+/// Maximum names to try when an object's name is taken.
 const ATTEMPTS_MAX: u32 = 16;
 
 /// The live data objects that this process knows: from listings and manifests, and from its own flushes, publications and removals.
@@ -61,14 +61,14 @@ const ATTEMPTS_MAX: u32 = 16;
 pub struct Catalog {
     store: Arc<dyn ObjectStore>,
     clock: Arc<dyn Clock>,
-    /// When, by the monotonic clock.
+    /// Monotonic time.
     opened: Duration,
     live: RwLock<BTreeMap<TenantId, BTreeMap<Day, Slot>>>,
-    /// No longer live, and still in the store: a reader may hold them.
+    /// Objects that are no longer live but still stored, because a reader may hold them.
     retired: Mutex<Vec<Retired>>,
-    /// Objects of days that were removed: their files go once no reader holds them.
+    /// Objects of removed days. Their files are deleted once no reader holds them.
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
-    /// Bounds the manifests that are read at a time.
+    /// Limits concurrent manifest reads.
     loads: Semaphore,
     indexes: Arc<Shelf>,
     footers: Cache<(u64, Kind), FooterPart, FooterWeight>,
@@ -99,15 +99,13 @@ pub struct CacheSizes {
 /// Why a data object could not be made live.
 #[derive(Debug, thiserror::Error)]
 pub enum PublishError {
-    /// The store did not take it.
     #[error("put data object '{path}'")]
     Store {
-        /// Its name.
         path: String,
         #[source]
         source: StoreError,
     },
-    /// An object of this name is there and cannot be compared.
+    /// An object with this name exists and could not be compared.
     #[error("compare with the object that has the name already")]
     Compare(#[source] ReadError),
     /// Every name tried is taken by another object.
@@ -116,7 +114,6 @@ pub enum PublishError {
 }
 
 impl PublishError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store { source, .. } => source.kind(),
@@ -136,7 +133,7 @@ impl Catalog {
         let mut tables: BTreeMap<TableId, Listing> = BTreeMap::new();
         for meta in catalog.store.list("").await? {
             if meta.name.starts_with('~') {
-                continue; // Who owns the store, and what was tried out on it.
+                continue; // Internal objects, such as owner records and probes.
             }
             match meta.name.parse::<TableFile>() {
                 Ok(file) => tables.entry(file.table().clone()).or_default().add(file, meta),
@@ -154,7 +151,7 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// Knows no table.
+    /// A catalogue without tables.
     fn empty(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics) -> Self {
         Catalog {
             indexes: Shelf::new(store.clone(), sizes.indexes, metrics.index.clone()),
@@ -177,12 +174,11 @@ impl Catalog {
         }
     }
 
-    /// For a process that merges what others read: the files of what it merged stay until nobody can work by an old manifest any more.
+    /// For a process that merges objects which others read. Merge sources are kept until no reader can still be using an old manifest.
     pub fn shared(self) -> Self {
         Catalog { is_shared: true, ..self }
     }
 
-    /// The store that its objects are in.
     pub fn store(&self) -> &Arc<dyn ObjectStore> {
         &self.store
     }
@@ -200,7 +196,7 @@ impl Catalog {
         });
     }
 
-    /// A new live object, counted.
+    /// Creates a live object and adds it to the metrics.
     fn count_in(&self, name: ObjectName, size: u64) -> Arc<DataObject> {
         let object = Arc::new(DataObject::new(self.next_id(), name, size));
         self.note_live(&object);
@@ -213,7 +209,7 @@ impl Catalog {
         self.metrics.bytes.inc_by(object.size as i64);
     }
 
-    /// Counts objects that are no longer live, and lets go of what is kept of them.
+    /// Removes objects that are no longer live from the metrics and the cache.
     fn count_out(&self, gone: &[Arc<DataObject>]) {
         for object in gone {
             self.forget(object);
@@ -223,12 +219,12 @@ impl Catalog {
         }
     }
 
-    /// Changes a table in one step: readers have it as it was, or as it is then.
+    /// Changes a table atomically.
     fn change<T>(&self, id: &TableId, change: impl FnOnce(&mut Table) -> T) -> T {
         self.change_slot(id, |slot| change(Arc::make_mut(&mut slot.table)))
     }
 
-    /// Changes what is known of a table. Removes empty tables.
+    /// Changes a table's slot. Removes empty tables.
     fn change_slot<T>(&self, id: &TableId, change: impl FnOnce(&mut Slot) -> T) -> T {
         let mut live = self.live.write();
         let days = live.entry(id.tenant.clone()).or_default();
@@ -243,8 +239,8 @@ impl Catalog {
         changed
     }
 
-    /// Puts an object under `name` and makes it live. When the name is taken by an object with the same rows, that one is the object;
-    /// when it is taken by another, the next name is tried.
+    /// Stores an object under `name` and makes it live. If the name is taken by an object with the same rows, that object is reused. If it
+    /// is taken by a different one, the next name is tried.
     ///
     /// # Errors
     /// When the store fails; calling again is safe.
@@ -255,7 +251,7 @@ impl Catalog {
                 return Ok(());
             }
         }
-        // The manifest says which names are taken though no file has them any more. No flush waits for a remote store to learn that.
+        // The manifest lists names that stay taken after their files are deleted. A flush never waits for a remote store to read it.
         if self.store.clone().as_files().is_some() {
             self.read_manifest(&name.table).await;
         }
@@ -282,7 +278,7 @@ impl Catalog {
         Err(PublishError::NamesTaken(first))
     }
 
-    /// Whether the stored object of this name has the rows that `summary` counts; it is live then. A damaged one has not.
+    /// Whether the stored object `name` has the rows that `summary` describes. If so, makes it live. False for a damaged object.
     async fn holds(&self, name: &ObjectName, summary: &ObjectSummary) -> Result<bool, PublishError> {
         let path = name.to_string();
         let size = match self.store.list(&folder(&path)).await {
@@ -298,7 +294,7 @@ impl Catalog {
         Ok(holds)
     }
 
-    /// Whether a stored object has the rows that `summary` counts. A damaged one has not.
+    /// Whether a stored object has the rows that `summary` describes. False for a damaged object.
     async fn has_digest(&self, object: &DataObject, summary: &ObjectSummary) -> Result<bool, PublishError> {
         match self.load_footer(object).await {
             Ok(footer) => Ok(footer.summary.digest == summary.digest),
@@ -307,8 +303,7 @@ impl Catalog {
         }
     }
 
-    /// The tables of a tenant that may have entries in `range`, oldest day first, all as they are at one instant. Manifests that were not read yet are
-    /// read first.
+    /// A consistent snapshot of the tenant's tables that may have entries in `range`, oldest first. Loads any unread manifests.
     pub async fn tables(&self, tenant: &TenantId, range: TimeRange) -> Vec<Arc<Table>> {
         if range.is_empty() {
             return Vec::new();
@@ -349,7 +344,7 @@ impl Catalog {
         objects.filter_map(|object| object.name.last_generation(disk)).max().max(absorbed).max(by_clock)
     }
 
-    /// Days of a tenant that have live objects, oldest first, with the bytes of these. Where a manifest was not read yet it may turn out that there are none.
+    /// The tenant's days with live objects and their size in bytes, oldest first. A day whose manifest is unread may turn out to be empty.
     pub fn days(&self, tenant: &TenantId) -> Vec<(Day, u64)> {
         let live = self.live.read();
         let Some(days) = live.get(tenant) else { return Vec::new() };
@@ -357,8 +352,8 @@ impl Catalog {
         days.iter().filter(|(_, slot)| may_live(slot)).map(|(day, slot)| (*day, slot.table.bytes())).collect()
     }
 
-    /// Tables with live objects that are stored and that no index covers, as far as that is known without reading: those that the newest manifest does
-    /// not name; all where the index is damaged; those that are newer than a manifest that was not read. Tables with a problem are left out.
+    /// Tables with stored, live objects that no index covers, as far as is known without I/O. An object is uncovered if the newest manifest
+    /// does not name it, if the index is damaged, or if it is newer than an unread manifest. Skips tables that failed to load.
     pub fn uncovered(&self) -> Vec<(TableId, Uncovered)> {
         let live = self.live.read();
         let slots = live.values().flat_map(BTreeMap::values);
@@ -366,7 +361,7 @@ impl Catalog {
         uncovered.filter(|(_, uncovered)| uncovered.objects > 0).collect()
     }
 
-    /// The same of one table.
+    /// Like `uncovered`, for one table.
     pub fn uncovered_of(&self, id: &TableId) -> Uncovered {
         let live = self.live.read();
         live.get(&id.tenant).and_then(|days| days.get(&id.day)).map(|slot| self.uncovered_in(slot)).unwrap_or_default()
@@ -376,7 +371,7 @@ impl Catalog {
         slot.uncovered(|object| self.is_stored(object))
     }
 
-    /// Whether an object is where it stays, so that a manifest may name it. In front of a remote store one is not, until it was uploaded.
+    /// Whether an object is in its final location, so that a manifest may name it. With a remote store, this means it has been uploaded.
     pub fn is_stored(&self, object: &DataObject) -> bool {
         self.store.is_stored(&object.path)
     }
@@ -387,7 +382,7 @@ impl Catalog {
         live.values().flat_map(BTreeMap::values).filter(|slot| slot.listed != Listed::Never).map(|slot| slot.table.id.clone()).collect()
     }
 
-    /// Tables with several live objects, or one that `is_enough`, as far as that is known without reading.
+    /// Tables with several live objects, or one that satisfies `is_enough`, as far as is known without I/O.
     pub fn mergeable(&self, is_enough: impl Fn(&DataObject) -> bool) -> Vec<TableId> {
         let live = self.live.read();
         let several = live
@@ -397,17 +392,17 @@ impl Catalog {
         several.map(|slot| slot.table.id.clone()).collect()
     }
 
-    /// How often objects were removed, for those who keep something of each.
+    /// Number of objects removed so far, for callers that keep per-object state.
     pub fn removals(&self) -> u64 {
         self.removals.load(Ordering::Acquire)
     }
 
-    /// Numbers of all live objects.
+    /// Ids of all live objects.
     pub fn object_ids(&self) -> HashSet<u64> {
         self.live.read().values().flat_map(BTreeMap::values).flat_map(|slot| &slot.table.objects).map(|object| object.id).collect()
     }
 
-    /// An object that waits to be uploaded has another name from now on.
+    /// Renames an object in the upload queue.
     pub(crate) fn rename(&self, old: &ObjectName, name: ObjectName) {
         let gone = self.change(&old.table, |table| {
             let object = table.objects.iter_mut().find(|object| object.name == *old)?;
@@ -418,8 +413,8 @@ impl Catalog {
         self.count_out(gone.as_slice());
     }
 
-    /// Makes the object `name`, which is in the store, live in place of `old`, in one step. `false` when one of these is no longer live: then nothing
-    /// changed, and nobody needs the new one.
+    /// Atomically replaces `old` with the stored object `name`. Returns `false` and changes nothing if any of `old` is no longer live; the
+    /// new object is then unused.
     pub fn replace(&self, old: &[Arc<DataObject>], name: ObjectName, size: u64) -> bool {
         let ids: HashSet<u64> = old.iter().map(|object| object.id).collect();
         let is_old = |object: &Arc<DataObject>| ids.contains(&object.id);
@@ -428,7 +423,7 @@ impl Catalog {
             if table.objects.iter().filter(|object| is_old(object)).count() < old.len() {
                 return false;
             }
-            // Where the first of them stood: older rows come first.
+            // Insert at the position of the first old object, so that older rows stay first.
             let at = table.objects.iter().position(is_old).unwrap_or(table.objects.len());
             table.objects.insert(at, new.clone());
             table.objects.retain(|object| !is_old(object));

@@ -10,14 +10,13 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct DataObject {
     pub(super) id: u64,
-    /// What its name says.
     pub name: ObjectName,
     /// Name in the store.
     pub path: String,
     /// Bytes.
     pub size: u64,
     named: AtomicBool,
-    /// Whether its ingester has it, and the store may not.
+    /// Whether it is queued on its ingester and may not be in the store yet.
     pub(super) is_queued: AtomicBool,
     /// Completed once a read found its file gone.
     pub(super) gone: Once,
@@ -44,7 +43,7 @@ impl DataObject {
         }
     }
 
-    /// Whether the newest manifest names it: the index was built with it in view.
+    /// Whether the newest manifest names it, which means that the index build considered it.
     pub fn is_named(&self) -> bool {
         self.named.load(Ordering::Acquire)
     }
@@ -53,22 +52,22 @@ impl DataObject {
         self.named.store(named, Ordering::Release);
     }
 
-    /// What is known of its rows: by its footer, once that was read, or by a manifest.
+    /// Summary of its rows, once known from its footer or a manifest.
     pub fn rows(&self) -> Option<RowSummary> {
         self.rows.get().copied()
     }
 
     pub(super) fn set_rows(&self, rows: RowSummary) {
-        // Whoever knows them knows the same.
+        // Every source gives the same summary, so a second `set` can be ignored.
         let _ = self.rows.set(rows);
     }
 
-    /// An object that is no table's, to look into what the store has under its name.
+    /// An object outside any table, for inspecting the file stored under `name`.
     pub fn detached(name: ObjectName, size: u64) -> Arc<Self> {
         Arc::new(DataObject::new(u64::MAX, name, size))
     }
 
-    /// An object in the store of which another process told. It is no table's here, and caches know it by its name.
+    /// A stored object reported by another process. It belongs to no table here, and its cache key derives from its name.
     pub fn stored(name: ObjectName, size: u64) -> Arc<Self> {
         let id = 1 << 63 | xxhash_rust::xxh3::xxh3_64_with_seed(name.to_string().as_bytes(), size);
         Arc::new(DataObject::new(id, name, size))
@@ -79,21 +78,20 @@ impl DataObject {
         self.is_queued.load(Ordering::Acquire)
     }
 
-    /// Number of the object in this process.
+    /// Process-local id.
     pub fn id(&self) -> u64 {
         self.id
     }
 }
 
-/// A data object with its footer at hand.
 pub struct OpenObject {
     pub object: Arc<DataObject>,
-    /// Its footer, in which streams have numbers; see [`super::Catalog::open_streams`] for their labels.
+    /// Refers to streams by number; see [`super::Catalog::open_streams`] for their labels.
     pub footer: Footer,
 }
 
 impl OpenObject {
-    /// Bytes of memory held, about.
+    /// Approximate heap usage.
     pub fn heap_bytes(&self) -> usize {
         self.footer.heap_bytes()
     }
@@ -102,24 +100,22 @@ impl OpenObject {
 /// Why a part of a data object could not be read.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ReadError {
-    /// The store did not give the bytes.
+    /// The store read failed.
     #[error("read data object '{path}'")]
     Store {
-        /// Its name.
         path: String,
         #[source]
         source: Arc<StoreError>,
     },
-    /// Its footer was not taken apart: the process stops, or a fault of ours.
+    /// Parsing the footer did not finish, because of a shutdown or a bug.
     #[error("the footer of data object '{path}' was not read to its end")]
     Stopped {
-        /// Its name.
+        /// Full name in the store.
         path: String,
     },
     /// The bytes are not what was written.
     #[error("data object '{path}' is damaged")]
     Damaged {
-        /// Its name.
         path: String,
         #[source]
         source: FormatError,
@@ -127,7 +123,6 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store { source, .. } => source.kind(),

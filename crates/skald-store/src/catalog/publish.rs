@@ -1,4 +1,4 @@
-//! Publishing manifests: the index of a table, and objects that take the place of others.
+//! Publishes manifests for new indexes and merged objects.
 
 use super::slot::{Current, Fresh, ManifestState, Slot};
 use super::{Catalog, DataObject, Table};
@@ -13,58 +13,55 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long merged objects' sources stay in the store: a backup that began before the merge copies them.
+/// How long merge sources stay in the store, so that a backup started before the merge can still copy them.
 const SOURCES_STAY: Duration = Duration::from_secs(3600);
 
-/// In whose name manifests are put.
+/// The identity under which manifests are written.
 #[derive(Clone)]
 pub struct Publisher {
     /// Disk of the process.
     pub disk: DiskId,
-    /// Source of ids.
     pub random: Arc<dyn Random>,
 }
 
-/// Objects of one table, and the object that was made of them.
+/// Objects of one table and the result of merging them.
 pub struct Merge {
     /// Live objects of the table.
     pub sources: Vec<Arc<DataObject>>,
-    /// Has what is left of their entries, each once; from [`Catalog::put_merged`]. None where nothing is left.
+    /// Their remaining entries, deduplicated; from [`Catalog::put_merged`]. `None` if no entries are left.
     pub merged: Option<Arc<DataObject>>,
-    /// What the hash chain is to say of it.
+    /// The step to record in the hash chain.
     pub step: Step,
     /// Whether the sources' files are left to [`Catalog::tidy`], so that the step can be undone.
     pub is_undoable: bool,
 }
 
-/// Why a table has no new manifest.
+/// Why a manifest was not published.
 #[derive(Debug, thiserror::Error)]
 pub enum TableError {
-    /// A file that the manifest was to name was not stored.
+    /// A file for the new manifest could not be stored.
     #[error("put '{path}'")]
     Put {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: StoreError,
     },
-    /// The manifest was not published.
     #[error("publish a manifest of table '{table}'")]
     Publish {
         table: TableId,
         #[source]
         source: Box<manifest::PublishError>,
     },
-    /// What the table consists of is not known.
+    /// The table's current manifest is unknown.
     #[error("the manifest of table '{0}' is not known")]
     Unknown(TableId),
-    /// The index, or the merge, was made from what the table no longer is.
+    /// The table has changed since the index or merge was built.
     #[error("table '{0}' has changed in between")]
     Changed(TableId),
 }
 
 impl TableError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Put { source, .. } => source.kind(),
@@ -79,7 +76,7 @@ impl Catalog {
     /// [`Catalog::tidy`], half a day later.
     ///
     /// # Errors
-    /// When the store does not take it.
+    /// When the put fails.
     pub async fn put_merged(
         &self,
         table: &TableId,
@@ -96,14 +93,15 @@ impl Catalog {
 
     /// Stores a file that no manifest names yet.
     async fn put_beside(&self, table: &TableId, path: &str, bytes: Bytes) -> Result<(), TableError> {
-        // Remembered first: what is not named in the end is looked for and removed.
+        // Record the path first, so that the file is cleaned up if no manifest ever names it.
         self.change_slot(table, |slot| slot.files.others.insert(path.to_owned()));
         let put = self.store.put_if_absent(path, bytes).await;
         put.map_err(|source| TableError::Put { path: path.to_owned(), source })
     }
 
-    /// Stores `index`, which covers what it could of `considered`, and publishes a manifest that names it and these objects. Readers have the new index
-    /// when this returns. The manifest follows the one of `table`, or there is none: the index was made from what the table was then.
+    /// Stores `index`, built from as much of `considered` as possible, and publishes a manifest that names it and those objects. Readers
+    /// see the new index when this returns. Fails unless the manifest directly follows that of `table`, the snapshot the index was built
+    /// from.
     ///
     /// # Errors
     /// See [`TableError`]. The table stays as it was, and its manifest is read again before the next one is published.
@@ -117,10 +115,10 @@ impl Catalog {
         self.publish_merges(table, &[], considered, index, by).await
     }
 
-    /// As [`Catalog::publish_index`], and in the same step merged objects take the places of their sources. `considered` has the merged objects, and not
-    /// their sources.
+    /// Like [`Catalog::publish_index`], and atomically replaces merge sources with the merged objects. `considered` must contain the merged
+    /// objects, not their sources.
     ///
-    /// The sources' files go an hour later, once no reader holds them; those of a shared store by [`Catalog::tidy`].
+    /// The sources' files are deleted an hour later, once no reader holds them. In a shared store, [`Catalog::tidy`] deletes them.
     ///
     /// # Errors
     /// See [`TableError`].
@@ -142,7 +140,7 @@ impl Catalog {
         let sources = || merges.iter().flat_map(|merge| &merge.sources);
         let mut absorbed = current.absorbed;
         absorbed.extend(sources().filter(|source| source.name.is_incoming()).map(|source| source.path.clone()));
-        // A table of which nothing is left is a removed one, and has no index.
+        // A table with no objects left counts as removed and has no index.
         let file = (merges.is_empty() || !objects.is_empty()).then_some(file);
         let content = Content {
             objects: objects.iter().map(|object| NamedFile { name: object.path.clone(), size: object.size }).collect(),
@@ -172,7 +170,7 @@ impl Catalog {
         Ok(manifest.number)
     }
 
-    /// What the next manifest of a table names, and what it takes over from the one before.
+    /// Returns the state that the next manifest inherits and the objects that it names.
     fn next_objects(
         &self,
         slot: &Slot,
@@ -186,7 +184,7 @@ impl Catalog {
         let considered: HashSet<u64> = considered.iter().map(|object| object.id).collect();
         let mut sources = merges.iter().flat_map(|merge| &merge.sources);
         let objects = with_merges(&slot.table.objects, merges);
-        // Who reads by the index would not find what is named and not in it.
+        // An index lookup would miss an object that the manifest names but the index lacks.
         let is_forgotten = |object: &Arc<DataObject>| object.is_named() && !considered.contains(&object.id);
         if slot.table.manifest != before || !sources.all(|source| live.contains(&source.id)) || objects.iter().any(is_forgotten) {
             return Err(TableError::Changed(id.clone()));
@@ -195,7 +193,7 @@ impl Catalog {
         Ok((current.clone(), objects.into_iter().filter(is_named).collect()))
     }
 
-    /// Publishes a manifest; the turn of the table is the caller's. When that fails, what is newest is not known any more.
+    /// Publishes a manifest. The caller must hold the table's `turn` lock. On failure, the newest manifest becomes unknown.
     pub(super) async fn publish_manifest(
         &self,
         id: &TableId,
@@ -212,7 +210,7 @@ impl Catalog {
             }
             Err(source) => {
                 self.change_slot(id, |slot| {
-                    // Without a number to read, the table is listed again.
+                    // Clearing the manifest numbers forces a new listing.
                     slot.files.manifests.clear();
                     slot.manifest = ManifestState::Unread(Fresh { objects: slot.table.objects.len(), bytes: slot.table.bytes() });
                 });
@@ -222,7 +220,7 @@ impl Catalog {
     }
 }
 
-/// The objects of a table with each merged one where the first of its sources stood: of equal times, what came first stays first.
+/// Puts each merged object at the position of its first source, so that entries with equal timestamps keep their arrival order.
 fn with_merges(objects: &[Arc<DataObject>], merges: &[Merge]) -> Vec<Arc<DataObject>> {
     let sources: HashSet<u64> = merges.iter().flat_map(|merge| &merge.sources).map(|source| source.id).collect();
     let merged_at = |object: &Arc<DataObject>| {

@@ -10,16 +10,16 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Bytes read at first from an object's end, so that most footers fit: they take about a thousandth of an object of few streams.
+/// Size of the first read from an object's end, chosen to fit most footers. With few streams, a footer is about 0.1% of its object.
 const TAIL_MIN: u64 = 16 * 1024;
 const TAIL_MAX: u64 = 256 * 1024;
 const TAIL_SHARE: u64 = 1024;
 
 impl Catalog {
-    /// The object with its footer, from the cache if it is there; else the footer is taken apart on `pool`.
+    /// Returns the object with its footer. On a cache miss, the footer is parsed on `pool`.
     ///
     /// # Errors
-    /// When the store does not give it, or it is damaged.
+    /// When the read fails or the footer is damaged.
     pub async fn open_object(&self, object: &Arc<DataObject>, pool: &dyn CpuPool) -> Result<Arc<OpenObject>, ReadError> {
         if let Some(open) = self.cached_footer(object) {
             return Ok(open);
@@ -32,7 +32,7 @@ impl Catalog {
         Ok(open)
     }
 
-    /// The object with its footer and the labels of its streams. What of them is not in the cache is read at once.
+    /// Returns the object with its footer and stream labels. Uncached parts are fetched together.
     ///
     /// # Errors
     /// As [`Catalog::open_object`].
@@ -71,7 +71,7 @@ impl Catalog {
         Ok(streams)
     }
 
-    /// What rows the streams of an object have in each hour; nothing where it does not say.
+    /// Row digests per stream and hour, or `None` if the object has none.
     ///
     /// # Errors
     /// As [`Catalog::open_object`].
@@ -108,15 +108,15 @@ impl Catalog {
         self.metrics.footer_bytes.set(self.footers.weight() as i64);
     }
 
-    /// Takes the footer of an object out of the cache.
+    /// Evicts an object's footer from the cache.
     pub(super) fn forget(&self, object: &DataObject) {
         [Kind::Footer, Kind::Streams, Kind::Digests].iter().for_each(|kind| drop(self.footers.remove(&(object.id, *kind))));
     }
 
-    /// Footer and stream table of an object, past the cache: for those who look at each object once.
+    /// Reads an object's footer and stream table, bypassing the cache. For callers that visit each object once.
     ///
     /// # Errors
-    /// When the store does not give them, or they are damaged.
+    /// When the read fails or the data is damaged.
     pub async fn streams_of(&self, object: &Arc<DataObject>, pool: &dyn CpuPool) -> Result<(Footer, StreamTable), ReadError> {
         let (trailer, bytes) = self.read_sections(object, Section::Streams).await?;
         let of_object = object.clone();
@@ -134,7 +134,7 @@ impl Catalog {
         parse_footer(object, &trailer, &bytes)
     }
 
-    /// The trailer, and the bytes from a section up to it. Once more where a copy proves damaged.
+    /// Reads the trailer and all sections from `from` on. Retries once if a cached copy is damaged.
     async fn read_sections(&self, object: &DataObject, from: Section) -> Result<(Trailer, Bytes), ReadError> {
         match self.try_sections(object, from).await {
             Ok((trailer, bytes)) if !self.may_read_copy(object) || are_whole(&trailer, from, &bytes) => Ok((trailer, bytes)),
@@ -156,10 +156,10 @@ impl Catalog {
         Ok((trailer, sections))
     }
 
-    /// Bytes of an object.
+    /// Reads a byte range of an object.
     ///
     /// # Errors
-    /// When the store does not give them.
+    /// When the read fails.
     pub async fn read(&self, object: &DataObject, range: Range<u64>) -> Result<Bytes, ReadError> {
         if let Some(parts) = self.read_queued(object, std::slice::from_ref(&range)).await {
             return parts.map(|mut parts| parts.pop().unwrap_or_default());
@@ -169,10 +169,10 @@ impl Catalog {
         read.map_err(|source| self.read_failed(object, source))
     }
 
-    /// Several ranges of an object's bytes at once.
+    /// Reads several byte ranges of an object at once.
     ///
     /// # Errors
-    /// When the store does not give them.
+    /// When the read fails.
     pub async fn read_ranges(&self, object: &DataObject, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, ReadError> {
         if let Some(parts) = self.read_queued(object, &ranges).await {
             return parts;
@@ -189,10 +189,10 @@ impl Catalog {
         ReadError::Store { path: object.path.clone(), source: Arc::new(source) }
     }
 
-    /// As [`Catalog::read_ranges`]; once more where the bytes may be those of a copy and `are_whole` finds them damaged.
+    /// Like [`Catalog::read_ranges`], but retries once if `are_whole` rejects bytes that may have come from a cached copy.
     ///
     /// # Errors
-    /// When the store does not give them.
+    /// When the read fails.
     pub async fn read_checked(
         &self,
         object: &DataObject,
@@ -204,12 +204,12 @@ impl Catalog {
         if is_damaged && self.forget_copy(object).await { self.read_ranges(object, ranges).await } else { Ok(parts) }
     }
 
-    /// Whether reads of an object may be answered from a copy, whose damage costs nothing but another read.
+    /// Whether reads may be served from a cached copy, in which case damage only costs another read.
     fn may_read_copy(&self, object: &DataObject) -> bool {
         self.store.may_read_copy(&object.path)
     }
 
-    /// Of an object of which bytes proved damaged: `true` when they may have been those of a copy, which is not read again.
+    /// Call after reading damaged bytes. If they may have come from a cached copy, drops the copy and returns `true`.
     async fn forget_copy(&self, object: &DataObject) -> bool {
         let may_be_copy = self.may_read_copy(object);
         if may_be_copy {
@@ -218,10 +218,10 @@ impl Catalog {
         may_be_copy
     }
 
-    /// Pages of an object's filters by number, from the cache where they are there.
+    /// Returns an object's filter pages by number, from the cache if possible.
     ///
     /// # Errors
-    /// When the store does not give one, or it is damaged.
+    /// When the read fails or a page is damaged.
     pub async fn filter_pages(
         &self,
         open: &OpenObject,
@@ -247,7 +247,7 @@ impl Catalog {
     }
 }
 
-/// Whether the sections from `from` on are what was written.
+/// Whether the sections from `from` on match their checksums.
 fn are_whole(trailer: &Trailer, from: Section, bytes: &[u8]) -> bool {
     let sections = [Section::Streams, Section::Info, Section::Directory, Section::Filters].into_iter();
     let mut rest = bytes;
@@ -273,7 +273,7 @@ fn stopped(object: &DataObject) -> ReadError {
     ReadError::Stopped { path: object.path.clone() }
 }
 
-/// What the cache has of an object.
+/// A cached part of an object's footer.
 #[derive(Clone)]
 pub(super) enum FooterPart {
     Footer(Arc<OpenObject>),

@@ -1,6 +1,7 @@
-//! Tables that other processes write: listed when they are asked for.
+//! Tables written by other processes, listed on demand.
 //!
-//! Ingesters tell each reader of the objects that they flushed lately. So a listing serves for a while, as long as what they tell reaches back to its beginning.
+//! Ingesters report their recently flushed objects to each reader. A listing can be reused as long as those reports reach back to when it
+//! started.
 
 use super::manifests::RETRY_PAUSE;
 use super::slot::Slot;
@@ -22,37 +23,37 @@ use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tracing::{debug, warn};
 
-/// How long a listing serves at most. What was merged or removed meanwhile stays in the store for far longer.
+/// Maximum age of a reused listing. Objects merged or removed since then stay in the store far longer.
 const SERVES: Duration = Duration::from_secs(3600);
-/// Listings that are remembered.
+/// Maximum cached listings.
 const LISTINGS_MAX: usize = 100_000;
-/// Most days that are listed one by one; for more, the tenant's folder says which of them exist.
+/// Maximum days to list individually. For longer ranges, the tenant's folder is listed to find which days exist.
 const DAYS_MAX: usize = 31;
 
-/// Reads parts of an object that waits on its ingester's disk. [`StoreError::NotFound`] when it no longer does.
+/// Reads ranges of an object queued on its ingester's disk. Returns [`StoreError::NotFound`] if it has left the queue.
 pub type ReadQueued = Arc<dyn Fn(String, Vec<Range<u64>>) -> BoxFuture<'static, Result<Vec<Bytes>, StoreError>> + Send + Sync>;
 
-/// What ingesters told of the objects that they flushed.
+/// Flushed objects reported by ingesters.
 #[derive(Debug, Clone)]
 pub struct Told {
     /// Name, size, and whether it is in the store.
     pub objects: Vec<(ObjectName, u64, bool)>,
-    /// What was stored longer ago is not among them.
+    /// Objects stored longer ago than this are not included.
     pub reaches_back: Duration,
 }
 
 impl Told {
-    /// Of an ingester that shares the catalogue: it knows all.
+    /// For an ingester that shares the catalogue, which already knows all its objects.
     pub const NOTHING: Told = Told { objects: Vec::new(), reaches_back: Duration::MAX };
 }
 
-/// How a catalogue reads what others write.
+/// State for reading tables that other processes write.
 pub(super) struct Reading {
     queued: ReadQueued,
     listings: Mutex<HashMap<Scope, Arc<AsyncMutex<LastListing>>>>,
 }
 
-/// What one listing is of.
+/// What a listing covers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Scope {
     Day(TableId),
@@ -68,18 +69,18 @@ struct LastListing {
 }
 
 impl Catalog {
-    /// A catalogue of what other processes write. Nothing is listed before it is asked for; [`Catalog::tables_beside`] is what readers ask.
+    /// A catalogue of tables that other processes write, listed on demand. Readers call [`Catalog::tables_beside`].
     pub fn reading(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, queued: ReadQueued) -> Self {
         let reading = Reading { queued, listings: Mutex::default() };
         Catalog { reading: Some(reading), ..Catalog::empty(store, clock, sizes, metrics) }
     }
 
-    /// Whether readers have to hand in what ingesters told.
+    /// Whether readers must pass in the objects reported by ingesters.
     pub fn needs_telling(&self) -> bool {
         self.reading.is_some()
     }
 
-    /// As [`Catalog::tables`], together with the objects of which ingesters told before this is called.
+    /// Like [`Catalog::tables`], plus the objects that ingesters reported before this call.
     pub async fn tables_beside(&self, tenant: &TenantId, range: TimeRange, told: &Told) -> Vec<Arc<Table>> {
         let Some(reading) = &self.reading else { return self.tables(tenant, range).await };
         if range.is_empty() {
@@ -111,7 +112,7 @@ impl Catalog {
         tables
     }
 
-    /// Lists what was not listed since `oldest`. Why that failed, by day.
+    /// Lists the days not listed since `oldest`. Returns the errors by day.
     async fn list_days(
         &self,
         reading: &Reading,
@@ -134,12 +135,12 @@ impl Catalog {
         join_all(days.into_iter().map(list)).await.into_iter().flatten().collect()
     }
 
-    /// Lists a scope, unless that was done since `oldest` or failed a moment ago. Of several who want it one lists, the others wait.
+    /// Lists a scope, unless it was listed since `oldest` or failed a moment ago. Concurrent callers wait for a single listing.
     async fn list_once(&self, reading: &Reading, scope: Scope, oldest: Duration) -> Option<Arc<LoadError>> {
         let listed = {
             let mut listings = reading.listings.lock();
             if listings.len() >= LISTINGS_MAX {
-                // What is forgotten is listed once more.
+                // An evicted scope is just listed again.
                 listings.retain(|_, listed| Arc::strong_count(listed) > 1);
             }
             listings.entry(scope.clone()).or_default().clone()
@@ -191,7 +192,7 @@ impl Catalog {
         self.live.read().get(tenant).into_iter().flat_map(|days| days.range(first..=last)).map(|(day, _)| *day).collect()
     }
 
-    /// From now on a table is what was listed. Objects that were known stay the same ones, for the caches.
+    /// Replaces a table with its listing. Known objects keep their identity, so their cache entries stay valid.
     fn install(&self, id: &TableId, listing: Listing, manifest: Option<&Manifest>) {
         let (before, after) = self.change_slot(id, |slot| {
             let before = std::mem::take(&mut Arc::make_mut(&mut slot.table).objects);
@@ -214,7 +215,7 @@ impl Catalog {
         self.count_out(&gone);
     }
 
-    /// The table as it was listed, with what ingesters told of beside it.
+    /// The listed table plus the objects reported by ingesters.
     async fn with_told(&self, id: &TableId, told: &[&(ObjectName, u64, bool)]) -> Arc<Table> {
         let (mut table, mut beside) = self.change_slot(id, |slot| {
             let live: HashSet<&str> = slot.table.objects.iter().map(|object| object.path.as_str()).collect();
@@ -235,7 +236,7 @@ impl Catalog {
         if beside.is_empty() {
             return table;
         }
-        // What an ingester still had in its queue may have been joined and stored before the listing.
+        // Objects reported as queued may have been joined and uploaded before the listing.
         let mut joined: HashSet<String> = HashSet::new();
         for object in table.objects.iter().filter(|stored| beside.iter().any(|queued| covers(&stored.name, &queued.name))) {
             if let Ok(footer) = self.load_footer(object).await {
@@ -247,7 +248,7 @@ impl Catalog {
         table
     }
 
-    /// Reads from the ingester that has an object in its queue; nothing where the store is to be asked.
+    /// Reads a queued object from its ingester. `None` means read it from the store instead.
     pub(super) async fn read_queued(&self, object: &DataObject, ranges: &[Range<u64>]) -> Option<Result<Vec<Bytes>, ReadError>> {
         let reading = self.reading.as_ref().filter(|_| object.is_queued.load(Ordering::Relaxed))?;
         let read = (reading.queued)(object.path.clone(), ranges.to_vec()).await;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 impl Catalog {
-    /// Appends the changes that the newest manifest carries to the table's chain, and gives what the chain says then.
+    /// Appends the newest manifest's changes to the table's chain and returns the resulting history.
     ///
     /// # Errors
     /// See [`ChainError`]. The next manifest carries the changes on.
@@ -33,7 +33,7 @@ impl Catalog {
         })?
     }
 
-    /// What a manifest carries that takes these steps.
+    /// The changes for a new manifest: those carried over, plus one for `steps`.
     pub(super) fn changes_with(&self, mut carried: Vec<Change>, steps: Vec<Step>, by: &Publisher) -> Vec<Change> {
         if !steps.is_empty() {
             carried.push(Change::new(steps, self.clock.now(), by.random.as_ref()));

@@ -1,4 +1,4 @@
-//! Taking tables away, and files that nobody needs any more.
+//! Removes tables and deletes unused files.
 
 use super::slot::{Listed, ManifestState, Slot, stored_files};
 use super::{Catalog, DataObject, Publisher, TableError};
@@ -11,22 +11,22 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// An object that is no longer live and whose file is to go.
+/// An object that is no longer live and awaits deletion.
 pub(super) struct Retired {
     pub(super) object: Arc<DataObject>,
-    /// Not before this time of the monotonic clock.
+    /// Earliest deletion time, on the monotonic clock.
     due: Duration,
 }
 
 impl Catalog {
-    /// Removes all objects of a tenant's day for new readers, and gives their bytes.
+    /// Hides all objects of a tenant's day from new readers and returns their size in bytes.
     ///
-    /// What removes them is a manifest that absorbs every object. All files stay until [`Catalog::tidy`] finds that the delay is over; until then a
-    /// manifest that absorbs nothing brings the day back. As long as anything of the day exists, so does what says that it is not live. Objects that
-    /// are flushed later are live, and a later call removes them.
+    /// Publishes a manifest that absorbs every object. The files stay until [`Catalog::tidy`] finds that the delay is over. Until then, a
+    /// manifest that absorbs nothing restores the day. The removing manifest is deleted last. Objects flushed later are live until another
+    /// call removes them.
     ///
     /// # Errors
-    /// When the manifest is not published; the day is as it was.
+    /// When the manifest cannot be published. The day is unchanged.
     pub async fn remove_day(&self, tenant: &TenantId, day: Day, by: &Publisher) -> Result<u64, TableError> {
         let id = TableId { tenant: tenant.clone(), day };
         self.read_manifest(&id).await;
@@ -41,11 +41,11 @@ impl Catalog {
         let _turn = turn.lock().await;
         let (previous, content, objects) = self.change_slot(&id, |slot| {
             let objects = slot.table.objects.clone();
-            // What the newest manifest absorbs may still be there; it is among the other files then.
+            // Objects absorbed by the newest manifest may still exist; those are in `files.others`.
             let left = objects.iter().map(|object| &object.path).chain(&slot.files.others).filter(|path| path.contains("/incoming/"));
             let mut absorbed: BTreeSet<String> = left.cloned().collect();
             if let ManifestState::Known(current) = &slot.manifest {
-                // Readers may still hold what an earlier removal took away.
+                // Readers may still hold objects from an earlier removal.
                 absorbed.extend(current.absorbed.iter().cloned());
             }
             // Without a readable manifest, any merged object may be live.
@@ -63,11 +63,11 @@ impl Catalog {
         let gone = self.change_slot(&id, |slot| {
             slot.know(Some(&manifest));
             let table = Arc::make_mut(&mut slot.table);
-            // What an upload swapped meanwhile was retired by it.
+            // An upload that replaced objects in the meantime has already retired them.
             let (gone, stays): (Vec<_>, Vec<_>) = table.objects.drain(..).partition(|object| ids.contains(&object.id));
             table.objects = stays;
             table.problem = None;
-            // The cache is no reader.
+            // The cache must not count as a reader.
             table.index.take().iter().for_each(|index| index.forget());
             gone
         });
@@ -89,7 +89,7 @@ impl Catalog {
         live.get(&id.tenant).and_then(|days| days.get(&id.day)).is_some_and(|slot| slot.table.problem.is_some())
     }
 
-    /// Takes over objects that were just taken out of their table. Their files stay for `delay`, and as long as a reader holds them.
+    /// Retires objects just removed from their table. Their files are kept for `delay`, and as long as a reader holds them.
     pub(super) fn retire(&self, gone: Vec<Arc<DataObject>>, delay: Duration) {
         self.count_out(&gone);
         self.delete_later(gone, delay);
@@ -102,20 +102,20 @@ impl Catalog {
         self.metrics.retired.set(retired.len() as i64);
     }
 
-    /// Deletes the objects that others replaced, that are due, and that no reader holds any more. The others go at a later call.
+    /// Deletes replaced objects that are due and that no reader holds. The rest wait for a later call.
     ///
     /// # Errors
-    /// When the store fails; what was not deleted is tried again at the next call.
+    /// When the store fails. The next call retries the remaining objects.
     pub async fn sweep(&self) -> Result<(), StoreError> {
         let mut free: Vec<(u64, String)> = {
             let retired = self.retired.lock();
-            // A footer that was opened while its object was retired came into the cache after it was taken out.
+            // A footer that was being opened while its object was retired may have been cached after the eviction.
             retired.iter().for_each(|retired| self.forget(&retired.object));
             let now = self.clock.monotonic();
             let free = retired.iter().filter(|retired| retired.due <= now && Arc::strong_count(&retired.object) == 1);
             free.map(|retired| (retired.object.id, retired.object.path.clone())).collect()
         };
-        // What lies on the local disk alone can go while the store is away.
+        // Delete local-only files first, which works even if the store is unreachable.
         free.sort_by_key(|(_, path)| self.store.is_stored(path));
         for (id, path) in free {
             self.store.delete(&path).await?;
@@ -126,7 +126,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Whether a reader may still work with objects of a day that was removed.
+    /// Whether a reader may still be using objects of a removed day.
     fn is_held(&self, id: &TableId) -> bool {
         let mut withdrawn = self.withdrawn.lock();
         withdrawn.retain(|object| object.strong_count() > 0);
@@ -157,7 +157,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Tables that may have files which nobody needs: those that do not consist of live objects, one manifest and one index.
+    /// Tables that may have unused files, that is, any that are not exactly live objects, one manifest and one index.
     pub fn untidy_tables(&self) -> Vec<TableId> {
         let live = self.live.read();
         let slots = live.values().flat_map(|days| days.values());
@@ -168,7 +168,7 @@ impl Catalog {
                     let merged = table.objects.iter().filter(|object| !object.name.is_incoming()).count();
                     table.objects.is_empty() || others.len() != merged + usize::from(table.index.is_some())
                 }
-                // Which merged objects are live is not known.
+                // We do not know which merged objects are live.
                 ManifestState::Unread(_) | ManifestState::Failed(_) => {
                     let merged = others.iter().filter(|name| name.contains("/merged/")).count();
                     table.objects.len() + merged == 0 || others.len() != merged + 1
@@ -180,13 +180,13 @@ impl Catalog {
         untidy.map(|slot| slot.table.id.clone()).collect()
     }
 
-    /// Deletes the files of a table that nobody needs any more, and gives how many these were. `now` is the time by the clock of the store,
-    /// see [`Catalog::store_now`]. Before index files or merged objects go that no manifest names, the newest manifest gets a successor that says the same: who
-    /// put them, and has not published them yet, finds its number taken. What [`Catalog::remove_day`] removed goes after `delay`, and not as long as a reader holds some of it.
-    /// The objects named in `spared` stay.
+    /// Deletes a table's unused files and returns how many. `now` is the store's time, see [`Catalog::store_now`]. Before deleting index
+    /// files or merged objects that no manifest names, it republishes the newest manifest, so that a writer about to publish them finds its
+    /// number taken. Files removed by [`Catalog::remove_day`] are deleted after `delay`, once no reader holds any. Objects in `spared` are
+    /// kept.
     ///
     /// # Errors
-    /// When the store fails, or a manifest that is kept cannot be read: what it names is not known then, and nothing is deleted.
+    /// When the store fails or a retained manifest cannot be read. In the latter case its files are unknown, so nothing is deleted.
     pub async fn tidy(
         &self,
         id: &TableId,
@@ -195,7 +195,7 @@ impl Catalog {
         spared: &HashSet<String>,
         by: &Publisher,
     ) -> Result<usize, TidyError> {
-        // Who does not know which objects are live must not delete what says so.
+        // We must know which objects are live before deleting any manifest.
         self.read_manifest(id).await;
         let turn = self.change_slot(id, |slot| slot.turn.clone());
         let _turn = turn.lock().await;
@@ -217,10 +217,10 @@ impl Catalog {
             return Ok(0);
         }
         if kept.is_empty() && !listing.incoming.is_empty() {
-            // Without a manifest to succeed, nothing would stop a sleeping publisher from naming deleted files.
+            // With no manifest to republish, nothing would stop a stalled publisher from naming deleted files.
             return Ok(0);
         }
-        // Other processes may work for so long by what they listed before.
+        // Other processes may keep using an old listing for up to `GRACE`.
         let delay = if self.is_shared { delay.max(GRACE) } else { delay };
         let mut garbage = manifest::garbage(&listing, &kept, now, delay);
         let mut staying = self.retired_names(id);
@@ -232,7 +232,7 @@ impl Catalog {
         garbage.retain(|name| !staying.contains(name));
         self.change_slot(id, |slot| {
             slot.files = stored_files(&listing);
-            // Whatever the listing says, what readers are given stays.
+            // Never delete an object that readers see as live, whatever the listing says.
             let live: HashSet<&str> = slot.table.objects.iter().map(|object| object.path.as_str()).collect();
             garbage.retain(|name| !live.contains(name.as_str()));
             if let ManifestState::Known(current) = &slot.manifest {
@@ -252,7 +252,7 @@ impl Catalog {
         Ok(garbage.len())
     }
 
-    /// What time it is by the clock that dates objects.
+    /// The current time on the clock that sets objects' modification times.
     ///
     /// # Errors
     /// When the store fails.
@@ -261,22 +261,20 @@ impl Catalog {
     }
 }
 
-/// Why files that nobody needs were not deleted.
+/// Why unused files were not deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum TidyError {
-    /// What is needed is not known.
+    /// Could not determine which files are in use.
     #[error("find out which files are needed")]
     Load(#[from] LoadError),
-    /// The newest manifest has no successor.
+    /// The newest manifest could not be republished.
     #[error("publish the manifest again")]
     Publish(#[source] TableError),
-    /// The store did not delete one.
     #[error("delete a file that nobody needs")]
     Delete(#[source] StoreError),
 }
 
 impl TidyError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> skald_model::ErrorKind {
         match self {
             Self::Load(source) => source.kind(),

@@ -1,4 +1,4 @@
-//! A table as the catalogue keeps it.
+//! The catalogue's state for one table.
 
 use super::{DataObject, Table};
 use crate::hash_chain::Change;
@@ -10,18 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 
-/// How much older than the newest manifest an object may be that it does not name: the time that building an index takes.
+/// Maximum duration of an index build. An object up to this much older than the newest manifest may be missing from it.
 const BUILDING_MAX: Duration = Duration::from_secs(3600);
 
 pub(super) struct Slot {
-    /// What readers get.
+    /// The snapshot given to readers.
     pub(super) table: Arc<Table>,
     pub(super) manifest: ManifestState,
     pub(super) listed: Listed,
     pub(super) files: StoredFiles,
-    /// Objects that are no part of a listing yet, by name: ingesters told of them.
+    /// Objects reported by ingesters but not listed yet, by name.
     pub(super) told: HashMap<String, Arc<DataObject>>,
-    /// Held by the one who reads or publishes its manifest.
+    /// Held while reading or publishing the manifest.
     pub(super) turn: Arc<AsyncMutex<()>>,
 }
 
@@ -38,9 +38,9 @@ pub(super) enum Listed {
 
 /// What is known of the newest manifest.
 pub(super) enum ManifestState {
-    /// It is in the store and nobody needed it yet.
+    /// In the store, but not needed yet.
     Unread(Fresh),
-    /// It was read or published here; or there is none.
+    /// Read or published by this process, or known not to exist.
     Known(Current),
     /// It could not be read at this time of the monotonic clock.
     Failed(Duration),
@@ -49,15 +49,14 @@ pub(super) enum ManifestState {
 /// Live objects of a table that its index does not cover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Uncovered {
-    /// How many.
     pub objects: usize,
-    /// Their bytes.
+    /// Their total size.
     pub bytes: u64,
-    /// Whether these are all, since the index is damaged.
+    /// The index is damaged, so every object counts as uncovered.
     pub is_damaged: bool,
 }
 
-/// Objects that are too new to be named in a manifest that is not read.
+/// Objects too new to be named by the unread manifest.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Fresh {
     pub(super) objects: usize,
@@ -71,14 +70,14 @@ impl Fresh {
     }
 }
 
-/// What the next manifest takes over from the newest one.
+/// State that the next manifest inherits from the newest one.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Current {
     pub(super) absorbed: BTreeSet<String>,
     pub(super) changes: Vec<Change>,
 }
 
-/// Files of the table beside its live incoming objects.
+/// The table's files other than live incoming objects.
 #[derive(Debug, Default)]
 pub(super) struct StoredFiles {
     /// Sizes by number.
@@ -98,7 +97,6 @@ impl StoredFiles {
 }
 
 impl Slot {
-    /// An empty table.
     pub(super) fn new(id: TableId) -> Self {
         Slot {
             table: Arc::new(Table::new(id)),
@@ -114,7 +112,7 @@ impl Slot {
         Slot { listed: Listed::Never, manifest: ManifestState::Unread(Fresh::default()), ..Slot::new(id) }
     }
 
-    /// A table as it was listed; `object` gives a live object by name and size.
+    /// Builds a slot from a listing. `object` constructs a live object from its name and size.
     pub(super) fn listed(id: TableId, listing: Listing, mut object: impl FnMut(ObjectName, u64) -> Arc<DataObject>) -> Self {
         let mut slot = Slot::new(id);
         slot.files = stored_files(&listing);
@@ -158,7 +156,7 @@ impl Slot {
         Arc::make_mut(&mut self.table).objects.push(object);
     }
 
-    /// What the index does not cover.
+    /// Counts the objects that the index does not cover.
     pub(super) fn uncovered(&self, is_stored: impl Fn(&DataObject) -> bool) -> Uncovered {
         match &self.manifest {
             ManifestState::Failed(_) => Uncovered::default(),
@@ -172,12 +170,11 @@ impl Slot {
         }
     }
 
-    /// Whether nothing is left of it.
     pub(super) fn is_empty(&self) -> bool {
         self.listed != Listed::Never && self.table.objects.is_empty() && self.files.is_empty() && self.told.is_empty()
     }
 
-    /// Whether its manifest is to be read before readers get it, at this time of the monotonic clock.
+    /// Whether the manifest must be read before readers get the table. `now` is monotonic time.
     pub(super) fn needs_reading(&self, now: Duration, pause: Duration) -> bool {
         match self.manifest {
             ManifestState::Unread(_) => true,
@@ -187,7 +184,7 @@ impl Slot {
     }
 }
 
-/// Files beside incoming objects.
+/// Files other than incoming objects.
 pub(super) fn stored_files(listing: &Listing) -> StoredFiles {
     let merged = listing.merged.iter().map(|(_, meta)| meta);
     StoredFiles {

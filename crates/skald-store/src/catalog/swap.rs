@@ -1,4 +1,4 @@
-//! What an upload asks of the catalogue.
+//! Catalogue operations for uploads.
 
 use super::slot::Slot;
 use super::{Catalog, DataObject, PublishError};
@@ -15,7 +15,7 @@ impl Catalog {
     }
 
     fn objects_of(&self, table: &TableId) -> Vec<Arc<DataObject>> {
-        // Those that only a manifest names were uploaded long ago.
+        // Objects known only from a manifest were uploaded long ago.
         self.with_slot(table, |slot| slot.table.objects.clone()).unwrap_or_default()
     }
 
@@ -24,12 +24,12 @@ impl Catalog {
         self.with_slot(&name.table, |slot| slot.table.objects.iter().any(|object| object.name == *name)).unwrap_or_default()
     }
 
-    /// Whether it is known which of a table's names the newest manifest absorbs.
+    /// Whether we know which names the table's newest manifest absorbs.
     pub(super) fn knows_manifest(&self, id: &TableId) -> bool {
         self.with_slot(id, Slot::knows_manifest).unwrap_or(true)
     }
 
-    /// Whether the newest manifest, as far as it is known, says that an object of this name is not live.
+    /// Whether the newest known manifest marks this name as not live.
     pub(crate) fn is_absorbed(&self, name: &ObjectName) -> bool {
         self.with_slot(&name.table, |slot| slot.absorbs(&name.to_string())).unwrap_or_default()
     }
@@ -38,13 +38,13 @@ impl Catalog {
         self.live.read().get(&id.tenant)?.get(&id.day).map(read)
     }
 
-    /// Live objects that were flushed from the same rows as one of this name would be, whatever name they got.
+    /// Live objects from any attempt to flush the same rows as `name`.
     pub(super) fn attempts_of(&self, name: &ObjectName) -> Vec<Arc<DataObject>> {
         let objects = self.objects_of(&name.table).into_iter();
         objects.filter(|object| object.name.is_attempt_of(name)).collect()
     }
 
-    /// Whether nothing else may be put under a name, though the store may not have it any more.
+    /// Whether a name is taken, even if its file is no longer in the store.
     pub(super) async fn is_taken(&self, name: &ObjectName) -> Result<bool, PublishError> {
         if self.is_absorbed(name) {
             return Ok(true);
@@ -65,13 +65,13 @@ impl Catalog {
         Ok(false)
     }
 
-    /// Sees to it that an object goes which is in the store, or may be, and was never live.
+    /// Schedules deletion of an object that was never live but may be in the store.
     pub(crate) fn discard(&self, name: ObjectName) {
         self.delete_later(vec![Arc::new(DataObject::new(self.next_id(), name, 0))], Duration::ZERO);
     }
 }
 
-/// Whether one object was joined from several, and by its name another may be among these.
+/// Whether, judging by the names, `name` may be one of the sources of `joined`.
 pub(crate) fn covers(joined: &ObjectName, name: &ObjectName) -> bool {
     let (Origin::Incoming { disk, first, last, .. }, Origin::Incoming { disk: of, first: from, last: to, .. }) =
         (&joined.origin, &name.origin)

@@ -3,17 +3,17 @@ use crate::manifest::LoadError;
 use crate::{TableId, TableIndex};
 use std::sync::Arc;
 
-/// A tenant's UTC day at one instant.
+/// A snapshot of a tenant's UTC day.
 #[derive(Debug, Clone)]
 pub struct Table {
     pub id: TableId,
     /// Live objects, in the order in which they became live.
     pub objects: Vec<Arc<DataObject>>,
-    /// Number of the manifest by which they are live, 0 without one.
+    /// Number of the manifest in effect, or 0 if there is none.
     pub manifest: u64,
     /// Its index, which covers some of the objects.
     pub index: Option<Arc<TableIndex>>,
-    /// Why its manifest is not known. Merged objects are missing then; what an answer says must say so.
+    /// Why the manifest could not be loaded. If set, merged objects are missing and answers must warn about it.
     pub problem: Option<Arc<LoadError>>,
 }
 

@@ -54,7 +54,7 @@ impl World {
         World { clock, memory, store, random }
     }
 
-    /// A process that begins.
+    /// Opens the catalogue as a new process would.
     fn open(&self) -> Catalog {
         self.open_on(self.store.clone())
     }
@@ -75,7 +75,7 @@ impl World {
         }
     }
 
-    /// Publishes an index file of no stream.
+    /// Publishes an empty index file.
     fn index(&self, catalog: &Catalog, owner: &str) -> Result<u64, TableError> {
         let table = only_table(catalog, owner).expect("it has objects");
         let objects = &table.objects;
@@ -87,7 +87,7 @@ impl World {
         block_on(catalog.remove_day(&tenant(owner), DAY, &self.publisher())).expect("the store takes it");
     }
 
-    /// Deletes at once what was removed, as far as nobody holds it.
+    /// Immediately deletes removed files that no reader holds.
     fn purge(&self, catalog: &Catalog) -> Result<usize, TidyError> {
         block_on(catalog.tidy(&table("t"), self.clock.now(), Duration::ZERO, &[].into(), &self.publisher()))
     }
@@ -101,7 +101,7 @@ impl World {
     }
 }
 
-/// A store in front of which one object waits.
+/// A store with one object in its upload queue.
 struct Queue {
     inner: Arc<MemoryStore>,
     queued: String,
@@ -298,7 +298,7 @@ fn a_removed_day_is_gone_whatever_a_crash_leaves_of_it() {
         world.index(&catalog, "t").expect("published");
         world.flush(&catalog, "t", 3..5);
         world.clock.advance(ABANDONED_AFTER);
-        // From this call on nothing comes through any more: the process died.
+        // Simulate a crash: every call from this one on fails.
         world.store.inject(Fault::Fail.always().after(crash_at));
         let removed = block_on(catalog.remove_day(&tenant("t"), DAY, &world.publisher()));
         let purged = world.purge(&catalog);
@@ -308,7 +308,7 @@ fn a_removed_day_is_gone_whatever_a_crash_leaves_of_it() {
         let live_then = live(&again, "t").len();
         match &removed {
             Ok(_) => assert_eq!(live_then, 0, "crash at call {crash_at}: {:?}", world.names()),
-            // The manifest may stand, and nobody was told.
+            // The manifest may have been stored although the call failed.
             Err(_) => assert!(live_then == 5 || live_then == 0, "crash at call {crash_at}: {live_then}"),
         }
         world.remove(&again, "t");
@@ -357,7 +357,7 @@ fn old_manifests_and_indexes_go_when_their_time_has_come() {
         world.flush(&catalog, "t", generation..generation + 1);
         world.index(&catalog, "t").expect("published");
     }
-    // The index that a publication left behind that failed.
+    // A failed publication leaves its index file behind.
     world.store.inject(Fault::Fail.on(Operation::PutIfAbsent).after(1).times(1));
     assert!(world.index(&catalog, "t").is_err());
     assert_eq!(catalog.untidy_tables(), [table("t")]);
@@ -468,7 +468,7 @@ fn what_another_disk_put_meanwhile_is_found_once_and_what_was_removed_does_not_c
     drop(reader);
 }
 
-/// What a compactor has between its first put and its manifest.
+/// A compactor's state between its first put and its manifest.
 struct Begun {
     table: Arc<Table>,
     merges: Vec<Merge>,
@@ -498,7 +498,7 @@ impl World {
         block_on(catalog.publish_merges(&begun.table, &begun.merges, &begun.considered, begun.index.clone(), &self.publisher()))
     }
 
-    /// Rows of all live objects, as a process finds them that begins now.
+    /// Rows of all live objects, as seen by a new process.
     fn rows(&self) -> u64 {
         let catalog = self.open();
         let footer = |object: &Arc<DataObject>| block_on(catalog.load_footer(object)).expect("it is there");
@@ -536,7 +536,7 @@ fn of_two_merges_of_the_same_objects_one_is_published() {
     assert_eq!(world.end_merge(&fast, &of_fast).expect("it is the first"), 1);
     assert!(matches!(world.end_merge(&slow, &of_slow), Err(TableError::Publish { .. })));
     assert_eq!(world.rows(), 3);
-    // Whoever lost reads what the other published, and goes on from there.
+    // The loser reads the winner's manifest and continues from there.
     assert_eq!(live(&slow, "t")[0].path, of_fast.considered[0].path);
     assert!(matches!(world.end_merge(&slow, &of_slow), Err(TableError::Changed(_))));
     assert_eq!(world.rows(), 3);
@@ -584,11 +584,11 @@ fn a_name_that_was_merged_is_not_given_to_other_rows() {
     drop(begun);
     world.clock.advance(Duration::from_secs(3600));
     block_on(catalog.sweep()).expect("the store deletes");
-    // A data directory without its log counts its generations from the beginning.
+    // A data directory that lost its WAL restarts its generation numbers.
     let again = world.open();
     block_on(again.publish(name("t", 1), object("t", 9))).expect("the store takes it");
     assert_eq!(world.rows(), 4);
-    // Also when it is not known which names were.
+    // The same holds if we do not know which names were used.
     let (again, reads) = (world.open(), world.reads());
     block_on(again.publish(name("t", 2), object("t", 10))).expect("the store takes it");
     assert_eq!(world.reads(), reads, "a flush does not wait for a remote store");

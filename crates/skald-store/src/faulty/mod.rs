@@ -1,4 +1,4 @@
-//! An object store with faults on demand, for the tests of all that stands on one.
+//! An object store with fault injection, for tests.
 
 mod rule;
 #[cfg(test)]
@@ -19,10 +19,9 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Wraps a store; calls go wrong as the rules say that were [injected](FaultyStore::inject), all others go through.
+/// Wraps a store and applies [injected](FaultyStore::inject) fault rules. Other calls pass through.
 ///
-/// Of several rules that would take a call, the one injected first does. What is done, is done by the store inside, which a test may
-/// look at directly.
+/// If several rules match a call, the first one injected wins. All effects go to the inner store, which a test may inspect directly.
 ///
 /// ```
 /// # use skald_store::{Fault, FaultyStore, MemoryStore, ObjectStore, Operation};
@@ -57,16 +56,16 @@ struct State {
     calls: Vec<(Operation, String)>,
 }
 
-/// What went through for one operation.
+/// Traffic counters for one operation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// Calls, those that failed among them.
+    /// Calls, including failed ones.
     pub requests: u64,
-    /// Bytes of bodies that came to puts, or that reads gave.
+    /// Body bytes passed to puts or returned by reads.
     pub bytes: u64,
 }
 
-/// A put or delete that arrives when nobody waits for it any more.
+/// A put or delete that takes effect after its caller has given up.
 #[derive(Clone)]
 enum LateCall {
     Put(String, Bytes),
@@ -75,42 +74,42 @@ enum LateCall {
 }
 
 impl FaultyStore {
-    /// A store on which nothing goes wrong yet. `random` decides what rules with a probability take, and which bit is turned over.
+    /// A store with no faults yet. `random` drives probabilistic rules and picks which bit to flip.
     pub fn new(inner: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, random: Arc<dyn Random>) -> Arc<Self> {
         Arc::new(FaultyStore { inner, clock, random, state: Mutex::default() })
     }
 
-    /// Adds a rule behind those that are there.
+    /// Appends a rule.
     pub fn inject(&self, rule: FaultRule) {
         self.state.lock().rules.push(rule);
     }
 
-    /// Drops all rules. What hangs goes on hanging.
+    /// Removes all rules. Hanging calls keep hanging.
     pub fn clear(&self) {
         self.state.lock().rules.clear();
     }
 
-    /// Lets all go on that hang.
+    /// Resumes all hanging calls.
     pub fn release(&self) {
         let hanging = std::mem::take(&mut self.state.lock().hanging);
         for call in hanging {
-            // Who stopped waiting needs no release.
+            // The caller may have stopped waiting.
             let _ = call.send(());
         }
     }
 
-    /// How many calls hang whose callers still wait.
+    /// Number of hanging calls whose callers are still waiting.
     pub fn hanging(&self) -> usize {
         let mut state = self.state.lock();
         state.hanging.retain(|call| !call.is_canceled());
         state.hanging.len()
     }
 
-    /// Does what [`Fault::Late`] held back, in the order of the calls. Gives how many of them there were.
+    /// Runs the calls held back by [`Fault::Late`], in order, and returns how many there were.
     pub async fn deliver_late(&self) -> usize {
         let late = std::mem::take(&mut self.state.lock().late);
         for call in late.iter().cloned() {
-            // Nobody hears the answer.
+            // No caller is waiting for the result.
             let _ = match call {
                 LateCall::Put(name, bytes) => self.inner.put(&name, bytes).await,
                 LateCall::PutIfAbsent(name, bytes) => self.inner.put_if_absent(&name, bytes).await,
@@ -120,17 +119,17 @@ impl FaultyStore {
         late.len()
     }
 
-    /// What went through for `operation` since the store was made.
+    /// Total traffic for `operation` since the store was created.
     pub fn traffic(&self, operation: Operation) -> Traffic {
         self.state.lock().traffic.get(&operation).copied().unwrap_or_default()
     }
 
-    /// Calls of all operations since the store was made.
+    /// Total calls of all operations since the store was created.
     pub fn requests(&self) -> u64 {
         self.state.lock().traffic.values().map(|traffic| traffic.requests).sum()
     }
 
-    /// The calls since this was last asked, in order, with their names or prefixes.
+    /// Takes the calls recorded so far, in order, with their names or prefixes.
     pub fn take_calls(&self) -> Vec<(Operation, String)> {
         std::mem::take(&mut self.state.lock().calls)
     }
@@ -152,11 +151,11 @@ impl FaultyStore {
     async fn hang(&self) {
         let (release, released) = oneshot::channel();
         self.state.lock().hanging.push(release);
-        // The store is gone: nobody can release it any more, and nobody waits.
+        // An error means that the store was dropped, so no caller is waiting.
         let _ = released.await;
     }
 
-    /// Does `work`, or what `fault` makes of it.
+    /// Runs `work` with `fault` applied.
     async fn call<T>(
         &self,
         fault: Option<Fault>,
@@ -182,7 +181,7 @@ impl FaultyStore {
         done
     }
 
-    /// A call that changes something, and how it arrives when it is late.
+    /// Runs a mutating call. `late` is replayed later if the fault delays it.
     async fn change(
         &self,
         operation: Operation,
@@ -248,7 +247,7 @@ impl ObjectStore for FaultyStore {
     }
 
     async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
-        // Recorded under another name than a listing of everything in `prefix`.
+        // Recorded under a different name than a full listing of `prefix`.
         let fault = self.fault_of(Operation::List, &format!("{prefix}*/"));
         self.call(fault, Operation::List, prefix, self.inner.folders(prefix)).await
     }

@@ -1,43 +1,43 @@
 use crate::{Operation, StoreError};
 use std::time::Duration;
 
-/// What goes wrong with one call.
+/// A fault to inject into a call.
 #[derive(Debug, Clone, Copy)]
 pub enum Fault {
-    /// Nothing is done, and the call fails.
+    /// The call fails and has no effect.
     Fail,
-    /// Nothing is done, and the call gives the error that is made from the name.
+    /// The call has no effect and returns the error built from the object name.
     Answer(fn(&str) -> StoreError),
-    /// It is done, and the call says that it failed.
+    /// The call takes effect but reports failure.
     LoseAnswer,
-    /// Nothing is done before [`super::FaultyStore::release`]. Nothing at all, when the caller stops waiting earlier.
+    /// The call blocks until [`super::FaultyStore::release`]. It has no effect if the caller gives up first.
     Hang,
-    /// It is done, and the answer waits for [`super::FaultyStore::release`].
+    /// The call takes effect, but its response waits for [`super::FaultyStore::release`].
     HoldAnswer,
-    /// No answer comes, ever. A put or delete is done nevertheless, in [`super::FaultyStore::deliver_late`], whether its caller waits or not.
+    /// The call never returns. A put or delete still takes effect in [`super::FaultyStore::deliver_late`], even if its caller gave up.
     Late,
-    /// It is done after this time, by the clock.
+    /// The call is delayed by this long.
     Slow(Duration),
-    /// A read gives the first half of each range.
+    /// A read returns only the first half of each range.
     Truncate,
-    /// A read has a bit of it turned over.
+    /// A read returns data with one bit flipped.
     FlipBit,
-    /// A listing leaves out the names that were put last through this store, as many as said.
+    /// A listing omits this many of the names most recently put through this store.
     HideNewest(usize),
 }
 
 impl Fault {
-    /// On all calls that it can befall, until the rules are cleared. The methods of the rule narrow that down.
+    /// Applies to every eligible call until the rules are cleared. The rule's methods narrow it down.
     pub fn always(self) -> FaultRule {
         FaultRule { fault: self, operation: None, inside: String::new(), skip: 0, times: None, probability: None }
     }
 
-    /// On calls of one operation.
+    /// Applies to calls of one operation.
     pub fn on(self, operation: Operation) -> FaultRule {
         FaultRule { operation: Some(operation), ..self.always() }
     }
 
-    /// On the next call of any operation that it can befall.
+    /// Applies to the next eligible call of any operation.
     pub fn once(self) -> FaultRule {
         self.always().times(1)
     }
@@ -52,7 +52,7 @@ impl Fault {
     }
 }
 
-/// Which calls a fault befalls. Made by [`Fault::on`], [`Fault::once`] and [`Fault::always`].
+/// Selects the calls that a fault applies to. Created by [`Fault::on`], [`Fault::once`] and [`Fault::always`].
 #[derive(Debug, Clone)]
 pub struct FaultRule {
     pub(super) fault: Fault,
@@ -69,22 +69,22 @@ impl FaultRule {
         FaultRule { inside: prefix.to_owned(), ..self }
     }
 
-    /// Spares the first `calls` calls that it would befall.
+    /// Skips the first `calls` matching calls.
     pub fn after(self, calls: u32) -> Self {
         FaultRule { skip: calls, ..self }
     }
 
-    /// Only so many times; then the rule is gone.
+    /// Fires at most `times` times.
     pub fn times(self, times: u32) -> Self {
         FaultRule { times: Some(times), ..self }
     }
 
-    /// Each call only with this probability, 0 to 1.
+    /// Fires with this probability per call, from 0 to 1.
     pub fn with_probability(self, probability: f64) -> Self {
         FaultRule { probability: Some(probability), ..self }
     }
 
-    /// Whether it befalls this call, which counts as one of its times then. `draw` is uniform in 0 to 1.
+    /// Whether the rule fires on this call, which uses up one of its `times`. `draw` is uniform from 0 to 1.
     pub(super) fn takes(&mut self, operation: Operation, name: &str, draw: impl FnOnce() -> f64) -> bool {
         let meant = self.operation.is_none_or(|only| only == operation) && self.fault.befalls(operation) && name.starts_with(&self.inside);
         if !meant || self.is_spent() || self.probability.is_some_and(|probability| draw() >= probability) {

@@ -1,4 +1,4 @@
-//! What happens to the objects of a table, as manifests and chains record it.
+//! Changes to a table's objects, as recorded in manifests and chains.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -10,7 +10,7 @@ use std::fmt;
 /// Steps that took effect together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// Random. A chain takes each change once, however many processes append it.
+    /// Random. A chain records each change once, even if several processes append it.
     pub id: String,
     /// Nanoseconds since 1970, by the clock of the process that made it.
     pub at: i64,
@@ -25,7 +25,7 @@ pub struct Step {
     pub removed: Vec<ObjectRecord>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub added: Vec<ObjectRecord>,
-    /// Entries that delete requests took out, by the id of the request.
+    /// Number of entries deleted, by delete request id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub deleted: BTreeMap<String, u64>,
 }
@@ -41,17 +41,16 @@ pub enum Reason {
     Retention,
     /// `skald fsck` changed what is live.
     Rebuild,
-    /// A reason of a later version.
+    /// A reason written by a later version.
     #[serde(other)]
     Other,
 }
 
-/// A data object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectRecord {
-    /// Whole name in the store.
+    /// Full name in the store.
     pub name: String,
-    /// Of the whole file, if the step read or wrote it.
+    /// Hash of the whole file, if the step read or wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sha256: Option<Hash>,
 }

@@ -1,33 +1,33 @@
-//! What the changes of a table add up to.
+//! The state that results from a table's changes.
 
 use super::{Chain, Change, Hash, Reason, Step};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
 
-/// The changes of a table, and what they say of each object.
+/// A table's changes and the resulting state of each object.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     changes: Vec<Change>,
     /// Every object that was ever named.
     pub objects: BTreeMap<String, Known>,
-    /// Objects of which two steps saw different bytes.
+    /// Objects for which two steps recorded different hashes.
     pub altered: Vec<String>,
 }
 
-/// What is known of an object.
+/// The recorded state of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Known {
     /// The first hash that was recorded.
     pub sha256: Option<Hash>,
     pub is_live: bool,
-    /// Why it became live, or stopped being so.
+    /// Why it was added or removed.
     pub reason: Reason,
-    /// When that was.
+    /// When it was added or removed.
     pub since: Timestamp,
 }
 
 impl History {
-    /// Of a chain, and of the changes that the newest manifest carries.
+    /// Replays a chain, then the changes that the newest manifest carries.
     pub fn of(chain: &Chain, carried: &[Change]) -> Self {
         let mut history = History::default();
         for change in chain.changes().chain(chain.lacks(carried)) {
@@ -46,7 +46,7 @@ impl History {
         self.objects.get(name)?.sha256
     }
 
-    /// The objects that are not live for this reason, and since when.
+    /// The objects removed for `reason`, with the time of removal.
     pub fn removed_by(&self, reason: Reason) -> impl Iterator<Item = (&String, Timestamp)> {
         self.objects.iter().filter(move |(_, known)| !known.is_live && known.reason == reason).map(|(name, known)| (name, known.since))
     }
@@ -60,7 +60,7 @@ impl History {
                 self.altered.push(object.name.clone());
             }
             known.sha256 = known.sha256.or(object.sha256);
-            // No manifest orders seals: a slow compactor may seal what another has merged already.
+            // Seals are not ordered by manifests: a slow compactor may seal an object that another has already merged.
             if step.reason != Reason::Seal {
                 *known = Known { sha256: known.sha256, ..new };
             }

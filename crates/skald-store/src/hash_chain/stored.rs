@@ -8,9 +8,9 @@ use skald_model::seam::{CpuPool, run_on_pool};
 use skald_model::{Day, ErrorKind, TenantId};
 use std::collections::BTreeSet;
 
-/// Where the chains stand in a store.
+/// Folder of the chains in a store.
 pub const FOLDER: &str = "~chain/";
-/// How often a chain is read again that others extend meanwhile.
+/// Maximum attempts while other processes are extending the chain.
 const ATTEMPTS_MAX: usize = 10;
 /// Bytes of an object that are hashed at a time.
 const PIECE: u64 = 8 << 20;
@@ -35,7 +35,6 @@ pub enum ChainError {
 }
 
 impl ChainError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Document(source) => source.kind(),
@@ -47,7 +46,7 @@ impl ChainError {
     }
 }
 
-/// A table and its chain at one instant.
+/// A consistent view of a table and its chain.
 pub struct Snapshot {
     pub files: TableFiles,
     pub chain: Chain,
@@ -55,7 +54,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Safe beside running compactors: the chain is the same before and after the table is read.
+    /// Safe while compactors run: checks that the chain is the same before and after reading the table.
     ///
     /// # Errors
     /// When the store fails, or chain or manifest is damaged.
@@ -77,7 +76,7 @@ pub fn folder(table: &TableId) -> String {
     format!("{FOLDER}{table}/")
 }
 
-/// The chain of a table; an empty one where there is none.
+/// Reads a table's chain. Returns an empty chain if there is none.
 ///
 /// # Errors
 /// When the store fails, or the chain is damaged.
@@ -90,14 +89,14 @@ pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, Cha
     }
 }
 
-/// Appends those of `changes` that the chain lacks, in their order, and gives the chain.
+/// Appends the `changes` that the chain lacks, in order, and returns the chain.
 ///
 /// # Errors
 /// As for [`read`]. Some may be appended; calling again is safe.
 pub async fn append(store: &dyn ObjectStore, table: &TableId, changes: &[Change]) -> Result<Chain, ChainError> {
     let chain = read(store, table).await?;
     let Some(first) = changes.first().filter(|_| chain.head().is_none()) else { return extend(store, table, chain, changes, None).await };
-    // A new day names the one before it, and is named by the one after it: days begin in any order.
+    // Days can be created in any order, so a new day links to the previous one and is linked from the next.
     let days = days_in(store, &format!("{FOLDER}{}/", table.tenant)).await?;
     let earlier = nearest(store, &table.tenant, days.range(..table.day).rev().copied().collect()).await?;
     let chain = extend(store, table, chain, changes, earlier.and_then(|(_, earlier)| earlier.head())).await?;
@@ -117,7 +116,7 @@ async fn extend(
     let folder = folder(table);
     let document = Numbered::new(store, &folder).keeping(1);
     'anew: for _ in 0..ATTEMPTS_MAX {
-        // One link a put, so that racing writers compete for the same name.
+        // One link per put, so that racing writers compete for the same name.
         for change in chain.lacks(changes) {
             chain.push(change.clone(), earlier);
             if !document.publish(chain.length(), chain.text().to_owned().into()).await? {
@@ -130,7 +129,7 @@ async fn extend(
     Err(ChainError::Busy(table.clone()))
 }
 
-/// The first of `days` that has a sound chain.
+/// The first of `days` with an intact chain.
 async fn nearest(store: &dyn ObjectStore, tenant: &TenantId, days: Vec<Day>) -> Result<Option<(TableId, Chain)>, ChainError> {
     for day in days {
         let table = TableId { tenant: tenant.clone(), day };
@@ -144,7 +143,7 @@ async fn nearest(store: &dyn ObjectStore, tenant: &TenantId, days: Vec<Day>) -> 
     Ok(None)
 }
 
-/// The days of which a tenant has files or a chain.
+/// The days for which a tenant has files or a chain.
 ///
 /// # Errors
 /// When the store fails.
@@ -158,10 +157,10 @@ async fn days_in(store: &dyn ObjectStore, folder: &str) -> Result<BTreeSet<Day>,
     Ok(store.folders(folder).await?.iter().filter_map(|day| day.parse().ok()).collect())
 }
 
-/// Hashes an object as the store has it, never a cached copy.
+/// Hashes the stored object, bypassing the cache.
 ///
 /// # Errors
-/// When the store does not give it.
+/// When the read fails.
 pub async fn hash_object(store: &dyn ObjectStore, name: &str, size: u64, pool: &dyn CpuPool) -> Result<Hash, ChainError> {
     let mut hasher = Sha256::new();
     for start in (0..size).step_by(PIECE as usize) {

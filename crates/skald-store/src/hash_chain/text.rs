@@ -13,7 +13,7 @@ const HEADER: &str = "skald chain 1\n";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chain {
     table: TableId,
-    /// Kept as it was read, so that fields of later versions stay under their hashes.
+    /// Kept verbatim, so that links with fields from later versions still match their hashes.
     text: String,
     links: Vec<(Hash, Link)>,
 }
@@ -29,7 +29,7 @@ struct Link {
     change: Change,
 }
 
-/// A link, which stands for itself and all before it. Written as `<day>:<number>:<hash>`.
+/// Identifies a link, and through its hash all earlier ones. Written as `<day>:<number>:<hash>`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Head {
@@ -39,7 +39,7 @@ pub struct Head {
     pub hash: Hash,
 }
 
-/// Why bytes are not the chain of a table.
+/// Why a stored chain is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChainDamage {
     #[error("it is not text that begins with '{}'", HEADER.trim_end())]
@@ -61,7 +61,7 @@ impl Chain {
     }
 
     /// # Errors
-    /// The first thing that is wrong with the bytes.
+    /// The first problem found.
     pub fn parse(table: &TableId, bytes: &[u8]) -> Result<Self, ChainDamage> {
         let lines = std::str::from_utf8(bytes).ok().and_then(|text| text.strip_prefix(HEADER)).ok_or(ChainDamage::Header)?;
         let mut chain = Chain::new(table);
@@ -91,7 +91,7 @@ impl Chain {
         self.links.push((hash, link));
     }
 
-    /// As it is stored.
+    /// The stored form.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -110,7 +110,7 @@ impl Chain {
         self.links.iter().filter_map(|(_, link)| link.earlier)
     }
 
-    /// Whether it only grew since `head` was its newest link.
+    /// Whether the chain has only been appended to since `head`.
     pub(super) fn contains(&self, head: &Head) -> bool {
         head.number.checked_sub(1).and_then(|at| self.links.get(at)).is_some_and(|(hash, _)| *hash == head.hash)
     }
@@ -119,7 +119,7 @@ impl Chain {
         self.links.iter().map(|(_, link)| &link.change)
     }
 
-    /// Those of `changes` that it does not have.
+    /// The `changes` that are not in the chain.
     pub(super) fn lacks<'a>(&self, changes: &'a [Change]) -> Vec<&'a Change> {
         let known: HashSet<&str> = self.changes().map(|change| change.id.as_str()).collect();
         changes.iter().filter(|change| !known.contains(change.id.as_str())).collect()

@@ -1,4 +1,4 @@
-//! Comparing what a store has with what its chains say.
+//! Verifies a store against its hash chains.
 
 use super::{Chain, ChainError, Hash, Head, Reason, Snapshot, days, hash_object, read};
 use crate::{ObjectStore, StoreError, TableId};
@@ -7,10 +7,10 @@ use skald_model::seam::{CpuPool, run_on_pool};
 use skald_model::{Day, ErrorKind, TenantId, TimeRange};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// How often a table is verified again whose objects a compactor removes meanwhile.
+/// Maximum attempts to verify a table while a compactor is removing its objects.
 const ATTEMPTS_MAX: usize = 5;
 
-/// What was found of one day.
+/// Verification result for one day.
 #[derive(Debug, Clone, Default)]
 pub struct DayReport {
     /// The newest link of its chain.
@@ -21,17 +21,16 @@ pub struct DayReport {
     pub bytes: u64,
     /// Live objects without a recorded hash. Only their own checksums were verified.
     pub unsealed: usize,
-    /// Entries that delete requests took out.
+    /// Entries removed by delete requests.
     pub deleted: u64,
     /// Objects that retention dropped or rewrote.
     pub expired: usize,
     /// How often `skald fsck` changed what is live.
     pub rebuilds: usize,
-    /// What is wrong.
     pub findings: Vec<Finding>,
 }
 
-/// Something that is not as it was recorded.
+/// A mismatch between the store and its chains.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Finding {
     #[error("altered: {name} has SHA-256 {found}, and {recorded} was recorded")]
@@ -50,8 +49,8 @@ pub enum Finding {
     Rewritten { head: Head, witness: String },
 }
 
-/// Verifies the days of a tenant that `range` touches, reading every live object of them. `anchors` are links that an earlier run saw. Changes nothing, and may run
-/// beside servers and compactors.
+/// Verifies the tenant's days that overlap `range` by reading all their live objects. `anchors` are links seen by an earlier run.
+/// Read-only, and safe to run alongside servers and compactors.
 ///
 /// # Errors
 /// When the store fails. Damage is a [`Finding`].
@@ -66,7 +65,7 @@ pub async fn verify(
     let mut waiting: BTreeMap<Day, Vec<(Head, String)>> = days(store, tenant).await?.into_iter().map(|day| (day, Vec::new())).collect();
     anchors.iter().for_each(|head| waiting.entry(head.day).or_default().push((*head, "the anchor".to_owned())));
     let mut reports = BTreeMap::new();
-    // Newest first: a chain is a witness for an earlier one, also from outside the range.
+    // Newest first, because a chain vouches for an earlier one, even from outside the range.
     while let Some((day, witnessed)) = waiting.pop_last().filter(|(day, _)| day.range().end > range.start) {
         let table = TableId { tenant: tenant.clone(), day };
         let is_inside = day.start() < range.end;
@@ -97,7 +96,7 @@ async fn verify_table(store: &dyn ObjectStore, table: &TableId, pool: &dyn CpuPo
     for _ in 0..ATTEMPTS_MAX {
         let snapshot = Snapshot::read(store, table).await?;
         match verify_snapshot(store, &snapshot, pool).await {
-            // It was listed and is gone: the next snapshot says whether that is right.
+            // A listed object has vanished. The next snapshot shows whether it was removed legitimately.
             Err(ChainError::Store(StoreError::NotFound(_))) => {}
             report => return Ok((snapshot.chain, report?)),
         }

@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Files kept open for reading.
 const OPEN_FILES_MAX: usize = 256;
-/// Bytes that are copied out of the system's memory without another thread.
+/// Largest read served from the page cache on the calling thread.
 const FROM_MEMORY_MAX: u64 = 1 << 20;
-/// Folders remembered as durable; beyond it they are synced once more.
+/// Maximum folders remembered as durable. Beyond this they are synced again.
 const DURABLE_FOLDERS_MAX: usize = 10_000;
 
 pub(super) struct Files {
@@ -26,13 +26,13 @@ pub(super) struct Files {
     tmp: PathBuf,
     next_tmp: AtomicU64,
     open: Mutex<OpenFiles>,
-    /// Folders that survive a power cut. Held for reading while a file moves into its folder, for writing while an empty folder goes.
+    /// Folders known to be durable. Read-locked while a file moves into its folder, write-locked while an empty folder is removed.
     durable: RwLock<Mutex<HashSet<PathBuf>>>,
 }
 
 struct OpenFiles {
     cache: Cache<String, Arc<OpenFile>>,
-    /// Counts replaced and removed names, so that a file opened before such a change is not kept after it.
+    /// Counts replaced and removed names, so that a file opened before such a change is not cached after it.
     changes: u64,
 }
 
@@ -53,8 +53,8 @@ impl Files {
         Ok(files)
     }
 
-    /// Finds out now, and not at the first flush, whether the file system can keep two files from taking one name. A full disk tells nothing, and can still
-    /// be read.
+    /// Checks at startup, rather than at the first flush, that the file system supports renaming without overwriting. A full disk passes:
+    /// the check is inconclusive, and reads still work.
     fn try_rename(&self) -> io::Result<()> {
         let (from, to) = (self.tmp.join("from"), self.tmp.join("to"));
         match self.disk.create_new(&from).and_then(|_| self.disk.rename_new(&from, &to)) {
@@ -64,7 +64,7 @@ impl Files {
         }
     }
 
-    /// As they are; for reading.
+    /// Opens for reading, without changing anything.
     pub(super) fn inspect(disk: Arc<dyn Disk>, root: &Path) -> Self {
         Files {
             disk,
@@ -76,7 +76,7 @@ impl Files {
         }
     }
 
-    /// Writes a file beside the objects, syncs it, and moves it to its name.
+    /// Writes a temporary file, syncs it and renames it into place.
     pub(super) fn put(&self, name: &str, bytes: &[u8], replace: bool) -> Result<(), StoreError> {
         let io = |source| StoreError::Io { operation: "put", name: name.to_owned(), source };
         let tmp = self.next_tmp();
@@ -84,7 +84,7 @@ impl Files {
         moved.inspect_err(|_| self.discard(&tmp))
     }
 
-    /// The first half of a put whose caller syncs the whole disk after each half. Gives where the bytes are.
+    /// First half of a put whose caller syncs the whole disk after each half. Returns the temporary path.
     pub(super) fn write_unsynced(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, StoreError> {
         let tmp = self.next_tmp();
         let written = self.disk.create_new(&tmp).and_then(|file| file.append(bytes));
@@ -97,7 +97,7 @@ impl Files {
         }
     }
 
-    /// The second half.
+    /// Second half: renames the file into place.
     pub(super) fn place_unsynced(&self, tmp: &Path, name: &str, replace: bool) -> Result<(), StoreError> {
         self.place(tmp, name, replace, false).inspect_err(|_| self.discard(tmp))
     }
@@ -106,7 +106,7 @@ impl Files {
         self.tmp.join(self.next_tmp.fetch_add(1, Ordering::Relaxed).to_string())
     }
 
-    /// What cannot be removed now is removed at the next start.
+    /// Best effort; the next start removes leftovers.
     pub(super) fn discard(&self, tmp: &Path) {
         let _ = self.disk.remove_file(tmp);
     }
@@ -133,7 +133,7 @@ impl Files {
                             _ => StoreError::InvalidName(name.to_owned()),
                         });
                     }
-                    // A folder has the name. Unless it holds an object, it is only what deleted ones left behind.
+                    // A folder has this name. If it holds no objects, it is just a leftover from deleted ones.
                     let mut durable = self.durable.write();
                     durable.get_mut().clear();
                     if !self.tidy(&path).map_err(io)? {
@@ -146,8 +146,8 @@ impl Files {
         Err(StoreError::InvalidName(name.to_owned()))
     }
 
-    /// Moves a file to its name and makes the name durable, if it is to be `synced`. One that is taken is durable, too, before that is said: the process that put it may have
-    /// died, or be about to.
+    /// Renames a file into place and, if `synced`, makes the name durable. An existing name is also synced before it is reported, because
+    /// the process that wrote it may have crashed or be about to.
     fn rename(&self, tmp: &Path, path: &Path, replace: bool, synced: bool) -> io::Result<()> {
         let folder = path.parent().expect("objects lie below the root");
         let durable = self.durable.read();
@@ -200,7 +200,7 @@ impl Files {
         Ok(bytes.into())
     }
 
-    /// Ranges of a file that was read before, if the system has them in memory.
+    /// Reads ranges of an already open file, if they are in the page cache.
     pub(super) fn ranges_from_memory(&self, name: &str, ranges: &[Range<u64>]) -> Option<Vec<Bytes>> {
         if ranges.iter().map(|range| range.end.saturating_sub(range.start)).fold(0, u64::saturating_add) > FROM_MEMORY_MAX {
             return None;
@@ -228,7 +228,7 @@ impl Files {
         Ok(file)
     }
 
-    /// Keeps a file for the next read, unless names changed since there were `changes`: it may be one that was replaced.
+    /// Caches the file handle, unless the change counter has moved past `changes`, in which case the file may have been replaced.
     fn keep_open(&self, name: &str, file: &Arc<OpenFile>, changes: u64) {
         let mut open = self.open.lock();
         if open.changes == changes {
@@ -246,7 +246,7 @@ impl Files {
         let (mut objects, mut folders) = (Vec::new(), vec![prefix.to_owned()]);
         while let Some(folder) = folders.pop() {
             let io = |source| StoreError::Io { operation: "list", name: folder.clone(), source };
-            // A folder may go, or turn out to be an object, at any time.
+            // A folder may vanish, or turn out to be an object, at any time.
             let entries = self.disk.list(&self.objects.join(folder.trim_end_matches('/')));
             let first_inner = folders.len();
             for entry in found(entries).map_err(io)?.unwrap_or_default() {
@@ -258,14 +258,14 @@ impl Files {
                     false => {}
                 }
             }
-            // The last is taken next: folders are looked at in the order of their names.
+            // `folders` is a stack, so reverse to visit them in name order.
             folders[first_inner..].reverse();
         }
         objects.sort();
         Ok(objects)
     }
 
-    /// Removes a name, and has it stay removed if that is to be `synced`.
+    /// Removes a name, durably if `synced`.
     pub(super) fn delete(&self, name: &str, synced: bool) -> Result<(), StoreError> {
         let io = |source| StoreError::Io { operation: "delete", name: name.to_owned(), source };
         let path = self.objects.join(name);
@@ -274,17 +274,17 @@ impl Files {
         if !synced {
             return Ok(());
         }
-        // Also when it was gone: it may have been removed by a process that died before it synced.
+        // Sync even if the file was already gone: a process may have removed it and crashed before syncing.
         let folder = path.parent().expect("objects lie below the root");
         found(self.disk.sync_dir(folder)).map_err(io).map(|_| ())
     }
 
-    /// Removes a folder that holds no files at any depth, and such folders inside of it. Makes the names durable that stay: a process that died may
-    /// have put or removed them without. Whether the folder is gone.
+    /// Recursively removes folders that contain no files. Syncs the others, since a crashed process may have left unsynced changes. Returns
+    /// whether `folder` was removed.
     fn tidy(&self, folder: &Path) -> io::Result<bool> {
         let mut empty = true;
         for entry in self.disk.list(folder)? {
-            // The root of a volume has a folder of the file system's own.
+            // The file system owns this folder at the root of a volume.
             if folder == self.objects && entry.name == "lost+found" {
                 empty = false;
                 continue;

@@ -210,7 +210,7 @@ fn an_object_that_refuses_a_put_survives_a_power_cut() {
     }
 }
 
-/// What was promised: contents by name, and what the call under way may have made of one.
+/// The acknowledged contents by name, and the possible effect of the call in progress.
 #[derive(Default)]
 struct Promises {
     objects: BTreeMap<String, String>,
@@ -218,7 +218,7 @@ struct Promises {
 }
 
 impl Promises {
-    /// A few puts and deletes; stops at the first failure, as a process does that loses its disk.
+    /// Runs a few puts and deletes. Stops at the first failure, like a process that loses its disk.
     fn work(&mut self, disk: &Arc<SimDisk>, random: &SeededRandom) -> Option<()> {
         let store = LocalStore::open(disk.clone(), SimSpawner::new(), Path::new(ROOT)).ok()?;
         self.check(&store);
@@ -248,7 +248,7 @@ impl Promises {
         }
     }
 
-    /// The objects are those promised; the call under way has had its effect or has not.
+    /// Checks that the objects match the acknowledged ones, with or without the call in progress.
     fn check(&mut self, store: &LocalStore) {
         let found = contents(store);
         if found != self.objects {

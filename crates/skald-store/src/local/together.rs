@@ -1,4 +1,5 @@
-//! One sync for many puts. A disk takes as long for a sync of all that was written as for one of a single file, and thousands of small objects may come at once.
+//! Shares one sync between many puts. Syncing everything takes as long as syncing one file, and thousands of small objects may arrive at
+//! once.
 
 use futures::channel::oneshot;
 use parking_lot::Mutex;
@@ -8,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Syncs at which one of the whole file system takes their place: it waits for whatever other programs wrote there, too.
+/// Number of syncs from which we sync the whole file system instead. That also waits for other programs' writes.
 const MANY: usize = 16;
 
 /// Syncs of the whole file system that holds the store.
@@ -21,12 +22,12 @@ pub(super) struct Together {
 
 #[derive(Default)]
 struct State {
-    /// Who waits for the next sync.
+    /// Callers waiting for the next sync.
     waiting: Vec<oneshot::Sender<Result<(), (io::ErrorKind, String)>>>,
     is_syncing: bool,
 }
 
-/// A put that is under way until this is dropped.
+/// Counts a put as in progress until dropped.
 pub(super) struct UnderWay<'a>(&'a Together);
 
 impl Drop for UnderWay<'_> {
@@ -40,18 +41,18 @@ impl Together {
         Arc::new(Together { disk, root, under_way: AtomicUsize::new(0), state: Mutex::default() })
     }
 
-    /// Counts a put; whether it is to share its syncs.
+    /// Registers a put and returns whether it should share its syncs.
     pub(super) fn begin(&self) -> (UnderWay<'_>, bool) {
         let others = self.under_way.fetch_add(1, Ordering::Relaxed);
         (UnderWay(self), self.is_worth(others))
     }
 
-    /// Whether one sync of all is to take the place of so many.
+    /// Whether one file system sync should replace `syncs` individual ones.
     pub(super) fn is_worth(&self, syncs: usize) -> bool {
         syncs >= MANY && self.disk.can_sync_all(&self.root)
     }
 
-    /// Returns once all is durable that was written before the call.
+    /// Returns once everything written before the call is durable.
     pub(super) async fn sync(self: &Arc<Self>, spawner: &dyn Spawner) -> io::Result<()> {
         let (done, wait) = oneshot::channel();
         let is_first = {
@@ -67,7 +68,7 @@ impl Together {
         synced.map_err(|(kind, why)| io::Error::new(kind, why))
     }
 
-    /// Syncs for as long as somebody waits.
+    /// Syncs until no waiters are left.
     fn run(&self) {
         loop {
             let waiting = {
@@ -79,7 +80,7 @@ impl Together {
                 return;
             }
             let synced = self.disk.sync_all(&self.root).map_err(|error| (error.kind(), error.to_string()));
-            // Who stopped waiting need not know.
+            // The waiter may have been cancelled.
             waiting.into_iter().for_each(|done| drop(done.send(synced.clone())));
         }
     }

@@ -1,6 +1,6 @@
-//! Absorbed objects in few bytes: those of one disk and class together, each as the generations in its name.
+//! Compact encoding of absorbed objects: grouped by disk and class, each written as the generations in its name.
 //!
-//! Every name stands by itself, also where generations follow each other: an object that was uploaded late lies between others, and is not absorbed.
+//! Consecutive generations are not collapsed into ranges, because an object uploaded late can fall between others without being absorbed.
 
 use crate::{ObjectName, Origin, TableId};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use std::fmt::Write;
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 pub(super) enum Absorbed {
-    /// A name without the folder of its table: all of them in version 1, and what is in no group.
+    /// A name relative to the table's folder. Used for all names in version 1, and for those that fit no group.
     Name(String),
     Group(Group),
 }
@@ -21,11 +21,12 @@ pub(super) enum Absorbed {
 pub(super) struct Group {
     disk: String,
     class: String,
-    /// `<generation>-<part>`, `+<generation>-<part>` for the last of several, `~<attempt>`; with spaces between them.
+    /// Space-separated list of `<generation>-<part>`, each optionally followed by `+<generation>-<part>` (the last of several) and
+    /// `~<attempt>`.
     parts: String,
 }
 
-/// Groups names of `table`, which stand without its folder.
+/// Groups `names`, which are relative to the table's folder.
 pub(super) fn group(table: &TableId, names: Vec<String>) -> Vec<Absorbed> {
     let (mut groups, mut rest) = (BTreeMap::<(DiskId, String), String>::new(), Vec::new());
     for name in names {
@@ -52,7 +53,7 @@ fn put_part(out: &mut String, first: GenerationPart, last: GenerationPart, attem
 }
 
 impl Absorbed {
-    /// Number of names, from their text alone.
+    /// Counts the names without parsing them.
     pub(super) fn len(&self) -> usize {
         match self {
             Absorbed::Name(_) => 1,
@@ -60,7 +61,7 @@ impl Absorbed {
         }
     }
 
-    /// The names, without the folder of the table; `None` for what is no name.
+    /// The names, relative to the table's folder. `None` if any is malformed.
     pub(super) fn names(self, table: &TableId) -> Option<Vec<String>> {
         let Group { disk, class, parts } = match self {
             Absorbed::Name(name) => return Some(vec![name]),

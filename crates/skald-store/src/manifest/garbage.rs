@@ -1,4 +1,4 @@
-//! Which files of a table nobody needs any more.
+//! Decides which of a table's files can be deleted.
 
 use super::{Listing, Manifest};
 use crate::{ObjectStore, StoreError};
@@ -8,16 +8,16 @@ use skald_model::seam::Random;
 use std::collections::HashSet;
 use std::time::Duration;
 
-/// How long a manifest is kept once it has a successor, with all that it names: readers may still work by it.
+/// How long a superseded manifest and its files are kept for readers that may still use it.
 pub const GRACE: Duration = Duration::from_secs(24 * 3600);
-/// How long a merged object or an index file that no manifest names is kept: the manifest may be on its way.
+/// How long a merged object or index file that no manifest names is kept, in case its manifest is about to be published.
 pub const ABANDONED_AFTER: Duration = Duration::from_secs(12 * 3600);
 
-/// Folder of objects that are put to learn what time it is for the store.
+/// Folder of the temporary objects used to read the store's clock.
 const CLOCK: &str = "~clock/";
 
-/// Numbers of the manifests that are kept: the newest, and those whose successor is younger than [`GRACE`]. A manifest may be in force for long; its age
-/// says nothing, that of its successor does.
+/// Numbers of the manifests to keep: the newest, and those whose successor is younger than [`GRACE`]. A manifest can be current for a long
+/// time, so its own age is irrelevant.
 pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
     let numbers: Vec<u64> = listing.manifests.keys().copied().collect();
     let successors = listing.manifests.values().skip(1).map(Some).chain([None]);
@@ -25,19 +25,19 @@ pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
     numbers.into_iter().zip(successors).filter(|(_, successor)| keeps(*successor)).map(|(number, _)| number).collect()
 }
 
-/// Files of a table that may be deleted, in the order in which they may be: manifests come last, the oldest first. `kept` are the manifests that
-/// [`kept`] names, all of them; `now` is the time by the clock of the store, see [`store_now`].
+/// The table's deletable files, in a safe deletion order: manifests last, oldest first. `kept` must hold every manifest that [`kept`]
+/// names. `now` is the store's time, see [`store_now`].
 ///
-/// - A merged object or index file goes when no kept manifest names it and it was put [`ABANDONED_AFTER`] ago.
-/// - An incoming object goes when every kept manifest absorbs it, and `delay`, at most [`GRACE`], after the oldest of these was put.
-/// - A manifest goes when it is not kept.
+/// - A merged object or index file is deleted if no kept manifest names it and it is older than [`ABANDONED_AFTER`].
+/// - An incoming object is deleted if every kept manifest absorbs it and the oldest of them is older than `delay`, capped at [`GRACE`].
+/// - A manifest is deleted if it is not kept.
 ///
-/// A table whose newest manifest names nothing was removed as a whole. All of it stays for `delay`, so that it can be brought back, and then goes without
-/// regard to older manifests; the newest one goes last.
+/// If the newest manifest names nothing, the whole table was removed. All its files stay for `delay`, so that it can be restored, and are
+/// then deleted regardless of older manifests, the newest manifest last.
 pub fn garbage(listing: &Listing, kept: &[Manifest], now: Timestamp, delay: Duration) -> Vec<String> {
     let removal = kept.last().filter(|newest| newest.removes_all());
     let kept = removal.map_or(kept, std::slice::from_ref);
-    // With a longer wait, a table that keeps getting manifests would never let go of deleted lines.
+    // With a longer delay, a table that keeps getting new manifests would never purge deleted lines.
     let delay = if removal.is_some() { delay } else { delay.min(GRACE) };
     let is_due = kept.first().and_then(|oldest| listing.manifests.get(&oldest.number)).is_some_and(|meta| meta.modified.plus(delay) <= now);
     if removal.is_some() && !is_due {
@@ -56,12 +56,12 @@ pub fn garbage(listing: &Listing, kept: &[Manifest], now: Timestamp, delay: Dura
     let is_kept = |number: &u64| kept.iter().any(|manifest| manifest.number == *number);
     let outdated = listing.manifests.iter().filter(|(number, _)| !is_kept(number)).map(|(_, meta)| meta);
     let mut garbage: Vec<String> = absorbed.chain(abandoned).chain(outdated).map(|meta| meta.name.clone()).collect();
-    // Without the last manifest, a merged object or index that stays a while longer is still no more than abandoned.
+    // A merged object or index that outlives the last manifest simply counts as abandoned.
     garbage.extend(removal.and_then(|newest| listing.manifests.get(&newest.number)).map(|meta| meta.name.clone()));
     garbage
 }
 
-/// What time it is by the clock that dates objects: an empty object is put, listed, and removed.
+/// Reads the store's clock by putting, listing and deleting an empty object.
 ///
 /// # Errors
 /// When the store fails.

@@ -1,4 +1,4 @@
-//! Reading what is live in a table.
+//! Loads a table's live files.
 
 use super::text::BYTES_MAX;
 use super::{Content, Manifest, ManifestError, NamedFile};
@@ -6,10 +6,10 @@ use crate::{ManifestName, ObjectMeta, ObjectName, ObjectStore, Origin, StoreErro
 use skald_model::ErrorKind;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-/// Listings of a table whose newest manifest is gone when it is read. Each of them means that a whole grace went by in between.
+/// Maximum listings when the newest manifest vanishes before it is read. Each retry implies that a whole grace period has passed.
 pub(crate) const LISTINGS_MAX: u32 = 5;
 
-/// The files of a table, by what they are.
+/// A table's files, by type.
 #[derive(Debug, Clone, Default)]
 pub struct Listing {
     /// Flushed objects.
@@ -23,10 +23,10 @@ pub struct Listing {
     pub foreign: Vec<String>,
 }
 
-/// A table as the store has it.
+/// A table's state in the store.
 #[derive(Debug, Clone)]
 pub struct TableFiles {
-    /// All that is there.
+    /// All files, live or not.
     pub listing: Listing,
     /// The newest manifest.
     pub manifest: Option<Manifest>,
@@ -35,36 +35,35 @@ pub struct TableFiles {
 /// Why a table could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The store did not list it.
+    /// The listing failed.
     #[error("list table '{table}'")]
     List {
         table: TableId,
         #[source]
         source: StoreError,
     },
-    /// The store did not give its manifest.
+    /// Reading the manifest failed.
     #[error("read manifest '{path}'")]
     Read {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: StoreError,
     },
-    /// Its manifest is not what was written.
+    /// The manifest is damaged.
     #[error("manifest '{path}' is damaged")]
     Damaged {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: ManifestError,
     },
-    /// The newest manifest was gone whenever it was read.
+    /// On every attempt, the newest manifest vanished before it was read.
     #[error("the newest manifest of table '{0}' was gone each time that it was read")]
     Vanishing(TableId),
 }
 
 impl LoadError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::List { source, .. } | Self::Read { source, .. } => source.kind(),
@@ -75,7 +74,7 @@ impl LoadError {
 }
 
 impl Listing {
-    /// Sorts a listing of one table.
+    /// Classifies the files of one table.
     pub fn of(metas: Vec<ObjectMeta>) -> Self {
         let mut listing = Listing::default();
         for meta in metas {
@@ -101,7 +100,7 @@ impl Listing {
 }
 
 impl TableFiles {
-    /// Live objects and their sizes: incoming ones in name order, then those that the manifest names beside them.
+    /// Live objects and their sizes: incoming ones in name order, then the others that the manifest names.
     pub fn live(&self) -> Vec<(ObjectName, u64)> {
         let incoming = self.listing.incoming.iter().map(|(name, meta)| (name.clone(), meta.size));
         match &self.manifest {
@@ -124,14 +123,14 @@ pub(crate) fn live(incoming: impl Iterator<Item = (ObjectName, u64)>, content: &
             None => live.push((name, size)),
         }
     }
-    // Also those that nobody listed: that one is missing must show when it is read.
+    // Include objects that were not listed, so that a missing one is reported when it is read.
     let beside = content.objects.iter().filter(|file| named.contains_key(file.name.as_str()));
     live.extend(beside.filter_map(|file| Some((file.name.parse().ok()?, file.size))));
     live
 }
 
-/// Lists a table. Incoming objects are looked at before manifests are: a listing goes through the names in order, page by page, and `incoming` comes
-/// before `manifest`.
+/// Lists a table. Incoming objects are seen before manifests, because listings are paged in name order and `incoming` sorts before
+/// `manifest`.
 ///
 /// # Errors
 /// When the store fails.
@@ -142,9 +141,9 @@ pub async fn list_table(store: &dyn ObjectStore, table: &TableId) -> Result<List
 
 /// Lists a table, and then reads its newest manifest.
 ///
-/// In this order nothing is lost while objects are merged: who takes an incoming object away has published the manifest that names what it became
-/// before. So either the object is in the listing, or the manifest that is read afterwards makes up for it. A manifest that goes between
-/// the listing and the reading has a successor, so the table is listed again.
+/// This order misses nothing during a merge. An incoming object is deleted only after the manifest naming its replacement is published, so
+/// either the listing has the object or the manifest has the replacement. A manifest that vanishes before it is read has a successor, so
+/// the table is listed again.
 ///
 /// # Errors
 /// See [`LoadError`].

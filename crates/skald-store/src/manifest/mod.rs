@@ -1,11 +1,13 @@
 //! Manifests: the numbered lists that say which files of a table are live.
 //!
-//! A table's live data objects are `(incoming listed − absorbed − objects) ∪ objects` of its newest manifest: what was flushed is live by existing,
-//! what was merged is live by being named. The rules that keep this true while one publishes, one reads and one removes are each in one place:
-//! - [`load_table`] lists incoming objects before it reads the newest manifest;
-//! - [`publish`] puts the next number if it is absent, settles an unclear put by the writer that stands there, and checks that no higher number exists;
-//! - [`garbage`] keeps old manifests and all they name for [`GRACE`], and files that none names for [`ABANDONED_AFTER`], by the store's clock;
-//! - names are drawn at random or numbered, so that one that was removed does not come back.
+//! A table's live data objects are `(incoming listed − absorbed − objects) ∪ objects` of its newest manifest. A flushed object is live
+//! because it exists, a merged one because the manifest names it. These rules keep that true under concurrent publishing, reading and
+//! deletion:
+//! - [`load_table`] lists incoming objects before it reads the newest manifest.
+//! - [`publish`] writes the next number with put-if-absent, resolves an ambiguous put by the stored writer id, and checks that no higher
+//!   number exists.
+//! - [`garbage`] keeps old manifests and their files for [`GRACE`], and unreferenced files for [`ABANDONED_AFTER`], by the store's clock.
+//! - Names are random or numbered, so a deleted name is never reused.
 
 mod absorbed;
 mod garbage;
@@ -28,16 +30,14 @@ use skald_model::seam::Random;
 use skald_model::{DiskId, Timestamp};
 use std::collections::BTreeMap;
 
-/// What is live in a table, from one publication to the next.
+/// One version of a table's set of live files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
-    /// From 1, one more than the number of the one before.
+    /// Consecutive, starting at 1.
     pub number: u64,
     /// Number of the manifest that it follows; 0 for the first.
     pub previous: u64,
-    /// Who put it.
     pub writer: Writer,
-    /// What it says.
     pub content: Content,
 }
 
@@ -48,31 +48,30 @@ impl Manifest {
     }
 }
 
-/// What a manifest says of a table. Names are whole names in the store.
+/// The body of a manifest. All names are full names in the store.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Content {
-    /// Live data objects, incoming ones among them.
+    /// Live data objects, including incoming ones.
     pub objects: Vec<NamedFile>,
     /// Live index files.
     pub index: Vec<NamedFile>,
     /// Incoming objects that are no longer live, whether or not they still exist.
     pub absorbed: Vec<String>,
-    /// Names that manifests of version 1 called removed. They are not written any more.
+    /// Names that version 1 manifests listed as removed. No longer written.
     pub removed: Vec<String>,
-    /// What is known of the rows of live objects, by name. Not every publisher knows them.
+    /// Row summaries of live objects, by name. May be incomplete.
     pub rows: BTreeMap<String, RowSummary>,
-    /// What this manifest changes, after those changes of earlier ones that may not be in the hash chain yet.
+    /// Changes of earlier manifests that may not be in the hash chain yet, followed by this manifest's own.
     pub changes: Vec<Change>,
 }
 
-/// What rows an object has.
+/// Count and time span of an object's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RowSummary {
-    /// How many.
     pub count: u64,
-    /// Time of the earliest.
+    /// Earliest timestamp.
     pub min_time: Timestamp,
-    /// Time of the latest.
+    /// Latest timestamp.
     pub max_time: Timestamp,
 }
 
@@ -82,7 +81,6 @@ impl From<&ObjectSummary> for RowSummary {
     }
 }
 
-/// A file and how large it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamedFile {
     pub name: String,
@@ -90,17 +88,17 @@ pub struct NamedFile {
     pub size: u64,
 }
 
-/// Who put a manifest: no two puts have the same.
+/// Identifies the writer of a manifest. Unique per put.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Writer {
     /// Disk of the process.
     pub disk: DiskId,
-    /// Drawn for this put.
+    /// Random id of this put.
     pub put: u128,
 }
 
 impl Writer {
-    /// The writer of one put.
+    /// Creates a writer with a fresh put id.
     pub fn draw(disk: DiskId, random: &dyn Random) -> Self {
         Writer { disk, put: random.next_id() }
     }

@@ -1,37 +1,37 @@
-//! Putting the next manifest.
+//! Publishes the next manifest.
 
 use super::load::read_manifest;
 use super::{Content, Listing, LoadError, Manifest, ManifestError, Writer};
 use crate::{ManifestName, ObjectStore, StoreError, TableId};
 use skald_model::ErrorKind;
 
-/// Why a manifest was not published. Unless it says that another one stands, a put that was cut short may still come into force: who publishes again
-/// reads the table first.
+/// Why a manifest was not published. Except after `Outrun`, an interrupted put may still take effect, so reload the table before publishing
+/// again.
 #[derive(Debug, thiserror::Error)]
 pub enum PublishError {
     /// Another manifest has the number, or a higher one.
     #[error("manifest {newest} of table '{table}' was published in between")]
     Outrun { table: TableId, newest: u64 },
-    /// The store did not take it.
+    /// The put failed.
     #[error("put manifest '{path}'")]
     Put {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: StoreError,
     },
-    /// Whether it stands could not be found out.
+    /// Could not determine whether the put took effect.
     #[error("find out whether manifest '{path}' stands")]
     Unclear {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: Box<LoadError>,
     },
-    /// It cannot be written.
+    /// The manifest cannot be encoded.
     #[error("manifest '{path}' cannot be written")]
     Invalid {
-        /// Whole name.
+        /// Full name.
         path: String,
         #[source]
         source: ManifestError,
@@ -39,7 +39,6 @@ pub enum PublishError {
 }
 
 impl PublishError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Outrun { .. } => ErrorKind::Unavailable,
@@ -50,10 +49,10 @@ impl PublishError {
     }
 }
 
-/// Puts `content` as the manifest behind `previous` (0 when there is none), and gives it once it is known to be the newest.
+/// Stores `content` as the manifest after `previous` (0 if there is none), and returns it once it is known to be the newest.
 ///
-/// `writer` is drawn for this call. A put of which it is not known whether it happened, or that finds the number taken, is settled by the writer
-/// that stands there. A number above it means that the caller knew an old table: whatever it put is not in force.
+/// `writer` must be unique to this call. If the put's outcome is unknown or the number is taken, the stored manifest's writer shows who
+/// won. A higher number means that the caller's view was stale and its put has no effect.
 ///
 /// # Errors
 /// See [`PublishError`].

@@ -1,4 +1,5 @@
-//! Each rule by the interleaving that it prevents: what one does is broken off before each of its steps in turn, and the other does all of his there.
+//! Tests each rule against the interleaving it prevents. One actor is paused before each of its steps in turn, while the other runs to
+//! completion.
 
 mod steps;
 mod text;
@@ -15,7 +16,7 @@ use steps::Steps;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Nothing waits in memory, also not inside of another call.
+/// In-memory calls never wait, so this also works inside another call.
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     work.now_or_never().expect("it is in memory")
 }
@@ -92,7 +93,7 @@ fn a_reader_loses_nothing_while_objects_are_merged_and_taken_away() {
         let store = Steps::new();
         put(store.inner(), &incoming(1));
         publish_now(store.inner(), 0, content(&[], &[]), 1).expect("the first");
-        // The reader stalls for so long that the grace of the first manifest goes by.
+        // The reader stalls past the first manifest's grace period.
         store.before(step, |store| {
             put(store, &merged(1));
             publish_now(store, 1, content(&[merged(1)], &[incoming(1)]), 2).expect("the second");
@@ -122,7 +123,7 @@ fn a_manifest_that_goes_before_it_is_read_makes_the_reader_list_again() {
     assert!(matches!(error, LoadError::Vanishing(_)), "{error}");
 }
 
-/// Publishes twice behind whatever is newest, and takes all but the last away, as it would be a day later. Gives the writers that it followed.
+/// Publishes two more manifests and deletes all but the last, as if a day had passed. Returns the writers of the manifests it followed.
 fn overtake(store: &dyn ObjectStore) -> Vec<Option<Writer>> {
     let mut followed = Vec::new();
     for put in [100, 101] {
@@ -266,7 +267,7 @@ fn abandoned_files_go_in_the_end() {
 
 #[test]
 fn a_file_is_as_old_as_the_store_says() {
-    // The store's clock stands; whatever time it is elsewhere, nothing grows old.
+    // The store's clock is stopped, so nothing ages, whatever other clocks say.
     let clock = SimClock::new(Timestamp::from_secs(1_000_000));
     let store = MemoryStore::with_clock(clock.clone());
     put(&store, &index(1));

@@ -9,50 +9,49 @@ use serde::{Deserialize, Serialize};
 use skald_model::{DiskId, ErrorKind, Timestamp};
 use std::collections::BTreeMap;
 
-/// Version written here; all before it are read.
+/// The version we write. All earlier ones can be read.
 const VERSION: u32 = 2;
 const MAGIC: &str = "skald manifest ";
 /// Largest manifest: about half a million objects.
 pub(super) const BYTES_MAX: u64 = 64 << 20;
-/// Most absorbed objects: their names take many times the bytes that stand for them.
+/// Maximum absorbed objects. Their names take many times more memory than their encoding.
 const ABSORBED_MAX: usize = 1 << 20;
 
-/// Why bytes are not the manifest that they should be.
+/// Why a manifest is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ManifestError {
-    /// It does not begin as a manifest does.
+    /// The header is missing or malformed.
     #[error("it does not begin with 'skald manifest <version> <checksum>'")]
     NoManifest,
     /// A later version wrote it.
     #[error("it has version {found}, this program knows versions up to {VERSION}")]
     Version {
-        /// Its version.
+        /// The version in the header.
         found: u32,
     },
-    /// A later version wrote it and uses what must not be passed over.
+    /// A later version wrote it with a required feature that we do not support.
     #[error("it needs a later version, which knows '{0}'")]
     Needs(String),
-    /// The text is not what was written.
+    /// The text does not match its checksum.
     #[error("checksum {stored:08x} is stored, {computed:08x} is computed")]
     Checksum {
-        /// In the first line.
+        /// From the first line.
         stored: u32,
-        /// Of the rest.
+        /// Computed over the rest.
         computed: u32,
     },
-    /// The checksum is right, and the text is no manifest of this table and number.
+    /// The checksum matches, but the text is not a valid manifest for this table and number.
     #[error("{0}")]
     Malformed(String),
-    /// More than a manifest may have.
+    /// Exceeds the size limit.
     #[error("{0} bytes are more than a manifest may have")]
     TooLarge(u64),
-    /// More names than a manifest may have.
+    /// Exceeds the limit on absorbed objects.
     #[error("{0} absorbed objects are more than a manifest may have")]
     TooManyAbsorbed(usize),
 }
 
 impl ManifestError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Version { .. } | Self::Needs(_) => ErrorKind::NotImplemented,
@@ -62,7 +61,7 @@ impl ManifestError {
     }
 }
 
-/// The JSON. Names stand without the folder of the table. Fields that are not known are passed over.
+/// The JSON form. Names are relative to the table's folder. Unknown fields are ignored.
 #[derive(Serialize, Deserialize)]
 struct Text {
     number: u64,
@@ -97,7 +96,7 @@ impl FileText {
     }
 }
 
-/// Names of what a reader must know.
+/// Features that a reader must support.
 #[derive(Deserialize)]
 struct Needs {
     #[serde(default)]
@@ -149,7 +148,7 @@ impl Manifest {
     /// Reads manifest `number` of `table`.
     ///
     /// # Errors
-    /// When the bytes are not that.
+    /// When the bytes are not a valid manifest for this table and number.
     pub fn parse(table: &TableId, number: u64, bytes: &[u8]) -> Result<Self, ManifestError> {
         if bytes.len() as u64 > BYTES_MAX {
             return Err(ManifestError::TooLarge(bytes.len() as u64));
@@ -200,7 +199,7 @@ impl Manifest {
     }
 }
 
-/// Reads the JSON, unless it needs what is not known here. That is looked at also where it has another form than this version expects.
+/// Parses the JSON. An unsupported required feature is reported even if the rest does not match this version's schema.
 fn parse_json(json: &str) -> Result<Text, ManifestError> {
     let text = serde_json::from_str(json);
     if let Ok(Needs { needs }) = serde_json::from_str(json)
@@ -211,7 +210,7 @@ fn parse_json(json: &str) -> Result<Text, ManifestError> {
     text.map_err(|error| ManifestError::Malformed(error.to_string()))
 }
 
-/// The JSON behind the first line, once its checksum is right.
+/// Verifies the checksum and returns the JSON after the first line.
 fn checked(bytes: &[u8]) -> Result<&str, ManifestError> {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or(ManifestError::NoManifest)?;
     let line = std::str::from_utf8(&bytes[..end]).ok().and_then(|line| line.strip_prefix(MAGIC)).ok_or(ManifestError::NoManifest)?;

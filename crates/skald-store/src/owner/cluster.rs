@@ -1,4 +1,4 @@
-//! A store that the processes of a cluster share has no owner, and a mark that says so.
+//! A store shared by a cluster has a marker object instead of an owner.
 
 use super::{Owner, OwnerError, Waiting};
 use crate::{ObjectStore, StoreError};
@@ -7,11 +7,11 @@ use skald_model::DiskId;
 use skald_model::seam::Seams;
 use std::sync::Arc;
 
-/// Name of the mark.
+/// Name of the marker object.
 pub const MARK: &str = "~cluster";
 const TEXT: &[u8] = b"The processes of a Skald cluster share this prefix. Remove this object once none of them runs any more, and `skald serve` may use it.\n";
 
-/// Whether a store is that of a cluster.
+/// Whether a store belongs to a cluster.
 ///
 /// # Errors
 /// When the store fails.
@@ -23,7 +23,8 @@ pub async fn is_of_cluster(store: &dyn ObjectStore) -> Result<bool, StoreError> 
     }
 }
 
-/// Marks a store as that of a cluster, unless it is. Owns it for that moment, as [`Owner::take`] does: so a process that uses it alone has to be gone.
+/// Marks a store as belonging to a cluster, if it is not marked yet. Briefly takes ownership with [`Owner::take`], so any standalone
+/// process must have stopped.
 ///
 /// # Errors
 /// As [`Owner::take`].
@@ -39,7 +40,7 @@ pub async fn mark(
     }
     let owner = Owner::take(store.clone(), disk, host, seams, on_wait).await?;
     let marked = store.put_if_absent(MARK, Bytes::from_static(TEXT)).await;
-    // The next one waits for a while if this is not said.
+    // If the release fails, the next process only has to wait a while.
     let _ = owner.release().await;
     match marked {
         Ok(()) | Err(StoreError::AlreadyExists(_)) => Ok(()),

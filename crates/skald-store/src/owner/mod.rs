@@ -1,22 +1,22 @@
-//! Which process owns a store that several could reach.
+//! Exclusive ownership of a store that several processes can reach.
 //!
-//! An owner writes `~owner/<n>` with a number that nobody had before, and a beat into it every [`BEAT`]. The highest number owns. A starting process
-//! takes the next number by put-if-absent
-//! - at once where there is no owner, where the last one released the store when it stopped, or where it was this disk's: the lock on the data
-//!   directory says that its process is gone;
-//! - else when the owner was silent for three beats by the starter's own clock, while the store answered the starter. If the beat goes on, the owner
-//!   lives, and the starter is refused.
+//! The owner writes `~owner/<n>` with a new number and updates a heartbeat in it every [`BEAT`]. The highest number owns the store. A
+//! starting process claims the next number with put-if-absent:
+//! - immediately, if there is no owner, the last owner released the store, or it used this disk (the data directory lock proves it is
+//!   gone);
+//! - otherwise, after three missed heartbeats, measured on the new process's clock while the store is reachable. If heartbeats continue,
+//!   the owner is alive and the new process is refused.
 //!
 //! # What an owner does when the store fails
 //!
-//! It goes on. Two owners damage nothing: data objects carry the disk in their names, and manifests are put if absent, so that of two writers of one
-//! number the second learns of the first. What two owners cost is that each does not see at once what the other flushed, and that both compact. An
-//! owner that stopped whenever it could not write a beat for three of them would make every outage of the store one of Skald: pushes would be refused
-//! that its own disk could have taken. So only the *sight of a higher number* ends an owner. It looks at every beat, before it writes its own;
-//! one that was paused or cut off looks as soon as it can, and stops. For as long as it is cut off, it cannot write to the store either.
+//! It keeps running. Two owners cannot corrupt anything: data object names include the disk, and manifests use put-if-absent, so the second
+//! writer of a number learns of the first. The only costs are that each is late to see the other's flushes, and that both compact. Stopping
+//! after three failed heartbeats would turn every store outage into a Skald outage, refusing pushes that the local disk could take. So an
+//! owner stops only when it *sees a higher number*. It checks before each heartbeat. An owner that was paused or partitioned checks as soon
+//! as it can, and while partitioned it cannot write to the store anyway.
 //!
-//! A beat that arrives late, after the owner was taken over and its object removed, brings the object back. Its number is not the highest: it means
-//! nothing, and the next owner removes it. One that arrives after the store was released lets the next process on another disk wait for three beats.
+//! A heartbeat that arrives after a takeover recreates the old owner's object. That is harmless, since its number is not the highest, and
+//! the next owner deletes it. A heartbeat that arrives after a release makes the next process on another disk wait for three heartbeats.
 
 mod cluster;
 mod record;
@@ -43,23 +43,23 @@ use tracing::{info, warn};
 
 /// Folder of the owner objects.
 pub const FOLDER: &str = "~owner/";
-/// How often an owner says that it lives.
+/// Heartbeat interval.
 pub const BEAT: Duration = Duration::from_secs(30);
 /// How long a silent owner counts as alive.
 pub const SILENCE_MAX: Duration = Duration::from_secs(90);
-/// Pause between two looks at another owner, and after the store failed.
+/// Interval for polling another owner, and for retrying after a store failure.
 const LOOK: Duration = Duration::from_secs(10);
-/// Pause where another process was faster, or a listing behind.
+/// Pause after a lost race or a stale listing.
 const RACE: Duration = Duration::from_secs(1);
-/// Time for one request. Two fit into a beat.
+/// Timeout for one request. Two fit into a heartbeat interval.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// A process that owns a store. Made by [`Owner::take`], kept by [`Owner::keep`], given back by [`Owner::release`].
+/// Ownership of a store. Acquired by [`Owner::take`], renewed by [`Owner::keep`], ended by [`Owner::release`].
 pub struct Owner {
     objects: Objects,
     spawner: Arc<dyn Spawner>,
     number: u64,
-    /// Held while a beat is written, so that none is after the store was released.
+    /// Held while writing a heartbeat, so that none is written after the release.
     state: Mutex<State>,
     ended: Notify,
 }
@@ -75,11 +75,11 @@ struct State {
 pub enum Waiting {
     /// The store does not answer.
     Store(StoreError),
-    /// Another process owns the store; whether it lives is not known yet.
+    /// Another process owns the store, and we do not know yet whether it is alive.
     Owner {
-        /// Who.
+        /// The current owner.
         holder: Holder,
-        /// How long nothing has been heard of it; after [`SILENCE_MAX`] it is taken for gone.
+        /// Time without a heartbeat. After [`SILENCE_MAX`] the owner is presumed dead.
         silent_for: Duration,
     },
     /// Another process is starting on the store, too.
@@ -101,7 +101,7 @@ impl fmt::Display for Waiting {
 /// Why a process does not own the store.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnerError {
-    /// Another process owns it, and lives.
+    /// Another process owns it and is alive.
     #[error("the object store is in use: {0} owns it and is alive")]
     Taken(Holder),
     /// The processes of a cluster share it.
@@ -116,7 +116,6 @@ pub enum OwnerError {
 }
 
 impl OwnerError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Taken(_) | Self::Cluster => ErrorKind::Unavailable,
@@ -131,7 +130,7 @@ impl OwnerError {
 pub struct Lost {
     /// Number of its owner object.
     pub number: u64,
-    /// Who it is, if that could be read.
+    /// The new owner, if its record could be read.
     pub by: Option<Holder>,
 }
 
@@ -145,13 +144,13 @@ impl fmt::Display for Lost {
 }
 
 impl Owner {
-    /// Makes the process with the data directory `disk` on `host` the owner of `store`. Waits for as long as it must: for the store, and for another
-    /// owner to be gone; `on_wait` hears of what, again and again.
+    /// Takes ownership of `store` for the process with data directory `disk` on `host`. Waits without a timeout for the store to respond
+    /// and for a previous owner to expire, calling `on_wait` with the reason before each pause.
     ///
-    /// `store` should not be one that queries can fill or hold up: its beats would wait behind them. It needs no retries.
+    /// `store` should not share capacity with queries, or heartbeats would queue behind them. It needs no retries.
     ///
     /// # Errors
-    /// [`OwnerError::Taken`] when the owner lives. When the store refuses, or holds an owner object that cannot be read.
+    /// [`OwnerError::Taken`] if the owner is alive. Also fails if the store refuses a request or holds an unreadable owner object.
     pub async fn take(
         store: Arc<dyn ObjectStore>,
         disk: DiskId,
@@ -167,7 +166,7 @@ impl Owner {
                 Look::Ours(number) => break number,
                 Look::Wait(waiting, pause) => (waiting, pause),
             };
-            // After a put of its own it has only to look once more.
+            // After our own put, we check again without waiting.
             if !pause.is_zero() {
                 on_wait(&waiting);
             }
@@ -179,12 +178,12 @@ impl Owner {
         Ok(Arc::new(Owner { objects, spawner: seams.spawner.clone(), number, state, ended: Notify::new() }))
     }
 
-    /// Number of the owner object: higher than those of all owners before.
+    /// Number of the owner object, higher than that of any previous owner.
     pub fn number(&self) -> u64 {
         self.number
     }
 
-    /// Starts the task that writes the beats, until [`Owner::release`], or until another process owns the store: then it calls `on_lost` and ends.
+    /// Spawns the heartbeat task. It runs until [`Owner::release`], or until another process takes over, in which case it calls `on_lost`.
     pub fn keep(self: &Arc<Self>, on_lost: impl FnOnce(Lost) + Send + 'static) {
         let owner = self.clone();
         let task = async move {
@@ -195,10 +194,10 @@ impl Owner {
         self.spawner.spawn("owner", task.boxed());
     }
 
-    /// Gives the store to whoever starts next, unless another has it already. No beat is written after that. Takes a minute at most.
+    /// Releases the store, unless another process has already taken it, and stops the heartbeats. Takes at most a minute.
     ///
     /// # Errors
-    /// When the store fails. The next process on another disk then waits for three beats.
+    /// When the store fails. The next process on another disk then waits for three heartbeats.
     pub async fn release(&self) -> Result<(), StoreError> {
         let mut state = self.state.lock().await;
         if std::mem::replace(&mut state.is_over, true) {
@@ -231,7 +230,7 @@ impl Owner {
         }
     }
 
-    /// Looks for a higher number; if there is none, or none can be seen, says that this owner lives.
+    /// Checks for a higher number. If there is none, or the check fails, writes a heartbeat.
     async fn beat(&self, state: &mut State) -> Option<Lost> {
         match self.objects.newest().await {
             Ok(Some(number)) if number > self.number => {
@@ -249,26 +248,26 @@ impl Owner {
     }
 }
 
-/// What a starting process saw.
+/// Result of one ownership check at startup.
 enum Look {
-    /// This process owns the store by this number.
+    /// This process owns the store under this number.
     Ours(u64),
-    /// Nobody knows yet.
+    /// Undecided; check again after the pause.
     Wait(Waiting, Duration),
 }
 
-/// An owner that is watched, and since when it has been as it is.
+/// Another owner's record, and when we first saw it in this state.
 struct Watched {
     number: u64,
     record: Record,
     since: Duration,
 }
 
-/// Looks who owns the store, and tries to where nobody does. Whether that went well is for the next look to find out: by the record of this start.
+/// Checks who owns the store and claims it if it is free. The next check finds out whether the claim won, from the record's start id.
 async fn look(objects: &Objects, ours: &Record, watched: &mut Option<Watched>) -> Result<Look, OwnerError> {
     let failed =
         |error: StoreError| if error.is_answer() { Err(OwnerError::Store(error)) } else { Ok(Look::Wait(Waiting::Store(error), LOOK)) };
-    // Silence counts only while the store answers: before, the owner could not have been heard.
+    // Silence counts only while the store is reachable, since we could not have seen a heartbeat otherwise.
     let last_seen = watched.take();
     let number = match objects.newest().await {
         Ok(number) => number.unwrap_or(0),
@@ -310,7 +309,7 @@ fn name(number: u64) -> String {
     format!("{FOLDER}{number:020}")
 }
 
-/// The owner objects of a store. Every request ends in time.
+/// The owner objects of a store. Every request has a timeout.
 struct Objects {
     store: Arc<dyn ObjectStore>,
     clock: Arc<dyn Clock>,
@@ -342,7 +341,7 @@ impl Objects {
         self.in_time("put", &name, self.store.put_if_absent(&name, record.encode().into())).await
     }
 
-    /// Removes what earlier owners left behind. What cannot be removed is left to the next.
+    /// Deletes the objects of earlier owners. Best effort; the next owner tries again.
     async fn remove_below(&self, number: u64) {
         let Ok(numbers) = self.numbers().await else { return };
         let names: Vec<String> = numbers.into_iter().filter(|older| *older < number).map(name).collect();

@@ -1,20 +1,20 @@
-//! The bytes of an owner object.
+//! Encoding of an owner object.
 
 use serde::{Deserialize, Serialize};
 use skald_model::DiskId;
 use std::fmt;
 
-/// Bytes of every owner object. All have the same, so that a read gets a whole one while it is replaced.
+/// Size of every owner object. It is fixed so that a read gets a whole record even while it is being replaced.
 pub(super) const LEN: usize = 1024;
-/// Characters of a host's name that are kept: a record fits whatever they are.
+/// Host names are truncated to this many characters, so that a record always fits.
 const HOST_CHARS_MAX: usize = 100;
 
-/// Who owns a store, and that it lives.
+/// The owner's identity and heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     disk: String,
     host: String,
-    /// Drawn for each start: tells a process its own objects.
+    /// Random per start, so that a process can recognise its own objects.
     start: String,
     pub(super) beat: u64,
     pub(super) released: bool,
@@ -55,7 +55,7 @@ impl Record {
         serde_json::from_slice(bytes).ok()
     }
 
-    /// Whether the same start of a process wrote both.
+    /// Whether the same process run wrote both.
     pub(super) fn is_of_start(&self, other: &Record) -> bool {
         self.start == other.start
     }

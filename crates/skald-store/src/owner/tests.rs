@@ -20,7 +20,7 @@ struct Seen {
     lost: Option<Lost>,
 }
 
-/// Starts a process; the seed decides what it draws.
+/// Starts a process with seeded randomness.
 fn start(memory: &Arc<MemoryStore>, disk: u128, seed: u64) -> Process {
     let world = SimWorld::new(seed);
     let store = FaultyStore::new(memory.clone(), world.clock.clone(), world.random.clone());
@@ -66,7 +66,6 @@ impl Process {
         self.world.spawner.run(owner.release()).unwrap();
     }
 
-    /// The process is no more.
     fn kill(&self) {
         self.world.spawner.drop_tasks();
         *self.seen.lock() = Seen::default();
@@ -159,7 +158,7 @@ fn of_processes_that_start_together_one_wins() {
             }
             let starters: Vec<_> = (0..3).map(|n| start(&memory, n, 10 * seed + u64::try_from(n).unwrap())).collect();
             for starter in &starters {
-                // They meet at different points of each other's start.
+                // Random delays vary how their startups interleave.
                 starter.store.inject(Fault::Slow(Duration::from_secs(2)).always().with_probability(0.5));
             }
             pass(&starters.iter().collect::<Vec<_>>(), wait);
@@ -321,7 +320,7 @@ fn a_listing_that_is_behind_does_not_let_two_own() {
     first.release();
     let second = start(&memory, 2, 2);
     assert!(second.owns());
-    // The third sees the released first alone for a while, whose number it then tries to follow.
+    // For a while the third sees only the first, released owner, and tries to claim the next number.
     let world = SimWorld::new(3);
     let store = FaultyStore::new(memory.clone(), world.clock.clone(), world.random.clone());
     let mut released = Record::new(DiskId(1), "host-1", 1);
@@ -393,7 +392,7 @@ proptest! {
                 }
                 Event::Release(n) => {
                     if let Some(owner) = processes[n].owner() {
-                        // With a store that hangs it is given up.
+                        // Give up if the store hangs.
                         let _ = owner.release().now_or_never();
                         processes[n].kill();
                         processes[n].seen.lock().taken = Some(Err(OwnerError::Damaged("stopped".to_owned())));

@@ -1,16 +1,16 @@
-//! Leaves a store alone that fails too often.
+//! Circuit breaker for a failing store.
 
 use super::settings::BreakerSettings;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Attempts at a time that try whether the store is well again.
+/// Concurrent trial attempts while half-open.
 const TRIALS_MAX: u32 = 3;
-/// What a call is told that comes while these are under way.
+/// Retry delay reported to calls that arrive during the trials.
 const TRIAL_WAIT: Duration = Duration::from_secs(1);
 
-/// Closed: attempts go through. Open: none does, for a while. Half-open: a few do, and the first that ends decides.
+/// Closed: attempts pass. Open: all are rejected for a while. Half-open: a few pass, and the first to finish decides the next state.
 pub(super) struct Breaker {
     settings: BreakerSettings,
     inner: Mutex<Inner>,
@@ -18,9 +18,9 @@ pub(super) struct Breaker {
 
 struct Inner {
     state: State,
-    /// Ends of recent attempts, true for a failure.
+    /// Outcomes of recent attempts; `true` is a failure.
     recent: VecDeque<bool>,
-    /// Counts changes of state: how an attempt ended that began in an earlier state means nothing in this one.
+    /// Counts state changes, so that attempts started in an earlier state are ignored.
     era: u64,
     last: String,
 }
@@ -40,7 +40,7 @@ pub(super) struct Rest {
     pub(super) last: String,
 }
 
-/// Leave for one attempt. One that is dropped without being [settled](Ticket::settle) counts as neither success nor failure.
+/// Permit for one attempt. If dropped without being [settled](Ticket::settle), it counts as neither success nor failure.
 pub(super) struct Ticket<'a> {
     breaker: &'a Breaker,
     era: u64,
@@ -53,12 +53,12 @@ impl Breaker {
         Breaker { settings, inner: Mutex::new(inner) }
     }
 
-    /// Whether the store is left alone just now. Changes nothing.
+    /// Fails if the breaker is rejecting attempts. Does not change its state.
     pub(super) fn check(&self, now: Duration) -> Result<(), Rest> {
         self.inner.lock().check(now)
     }
 
-    /// Leave for an attempt that begins now.
+    /// Admits an attempt that starts now.
     pub(super) fn admit(&self, now: Duration) -> Result<Ticket<'_>, Rest> {
         let mut inner = self.inner.lock();
         inner.check(now)?;
@@ -115,7 +115,7 @@ impl Inner {
             }
             State::HalfOpen { failing_since, .. } if failed => self.change(State::Open { failing_since, until: now + settings.rest }),
             State::HalfOpen { .. } => self.change(State::Closed),
-            // Attempts of this era do not exist: none is admitted.
+            // No attempts are admitted while open.
             State::Open { .. } => {}
         }
         self.last = failure.unwrap_or_else(|| std::mem::take(&mut self.last));
@@ -123,7 +123,7 @@ impl Inner {
 }
 
 impl Ticket<'_> {
-    /// The attempt ended now, with this failure of the store, if it was one.
+    /// Records the attempt's outcome. `failure` is set if the store failed.
     pub(super) fn settle(mut self, failure: Option<String>, now: Duration) {
         self.settled = true;
         let mut inner = self.breaker.inner.lock();
@@ -158,7 +158,7 @@ mod tests {
         Breaker::new(BreakerSettings { window: 10, attempts_min: 4, failure_share: 0.5, failures_in_a_row: 10, rest: 10 * SECOND })
     }
 
-    /// Attempts one after another at `at`, `-` failing. How many of them were let through.
+    /// Runs one attempt per character at `at`, where `-` fails. Returns how many were admitted.
     fn attempts(breaker: &Breaker, at: Duration, ends: &str) -> usize {
         let failure = |end| (end == '-').then(|| "sick".to_owned());
         ends.chars().filter_map(|end| breaker.admit(at).ok().map(|ticket| ticket.settle(failure(end), at))).count()

@@ -1,13 +1,13 @@
-//! How many attempts may be made beyond the first of each call.
+//! The retry budget.
 
 use parking_lot::Mutex;
 use std::time::Duration;
 
-/// The time in which an empty bucket fills up without any call.
+/// Time for an empty bucket to refill without any calls.
 const REFILL: Duration = Duration::from_secs(60);
 
-/// A bucket of tokens. Each further attempt takes one; each call brings a share of one, and so does time. So a sick store gets hardly more requests
-/// than a sound one.
+/// A token bucket. Each extra attempt costs a token; each call adds a fraction of one, and tokens also accrue over time. A failing store
+/// therefore gets few more requests than a healthy one.
 pub(super) struct Budget {
     share: f64,
     reserve: f64,
@@ -26,7 +26,7 @@ impl Budget {
         Budget { share, reserve, bucket: Mutex::new(Bucket { tokens: reserve, at: now }) }
     }
 
-    /// A call brings its share.
+    /// Adds one call's share of a token.
     pub(super) fn add_call(&self) {
         let mut bucket = self.bucket.lock();
         bucket.tokens = (bucket.tokens + self.share).min(self.reserve);
@@ -37,7 +37,7 @@ impl Budget {
         self.take(now, 1.0)
     }
 
-    /// Takes a token for a read that is only slow. Half of the bucket is left to calls that failed.
+    /// Takes a token for a hedged read. Half of the bucket is reserved for retries.
     pub(super) fn take_for_hedge(&self, now: Duration) -> bool {
         self.take(now, 1.0 + self.reserve / 2.0)
     }

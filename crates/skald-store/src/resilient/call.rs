@@ -11,27 +11,27 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
-/// What is asked of the store.
+/// One call to the store.
 pub(super) struct Call<'a> {
     pub(super) operation: Operation,
     pub(super) name: &'a str,
-    /// Bytes asked for, of a read that may be sent twice.
+    /// Bytes requested, if this is a read that may be hedged.
     pub(super) hedged_bytes: Option<u64>,
     /// For each attempt.
     pub(super) attempt_timeout: Duration,
-    /// By when all is over.
+    /// Deadline for the whole call.
     pub(super) deadline: Duration,
 }
 
 /// How a call ended.
 pub(super) struct Ended<T> {
     pub(super) result: Result<T, StoreError>,
-    /// An attempt before the last failed, and may have been done.
+    /// An earlier attempt failed but may have taken effect.
     pub(super) unclear: bool,
 }
 
 impl Resilient {
-    /// A call whose bytes take `transfer` at the slowest.
+    /// Starts a call whose data takes at most `transfer` to send or receive.
     pub(super) fn begin<'a>(&self, operation: Operation, name: &'a str, transfer: Duration) -> Call<'a> {
         self.budget.add_call();
         let total = self.settings.call_timeout + transfer * self.settings.attempts_max;
@@ -39,19 +39,19 @@ impl Resilient {
         Call { operation, name, hedged_bytes: None, attempt_timeout, deadline }
     }
 
-    /// A read, which may be sent twice.
+    /// Starts a read, which may be hedged.
     pub(super) fn begin_read<'a>(&self, name: &'a str, ranges: &[Range<u64>]) -> Call<'a> {
         let bytes = ranges.iter().map(|range| range.end.saturating_sub(range.start)).fold(0, u64::saturating_add);
         Call { hedged_bytes: Some(bytes), ..self.begin(Operation::Get, name, self.settings.transfer_time(bytes)) }
     }
 
-    /// Makes attempts until one is answered, or there is no sense in another.
+    /// Retries until there is a definite answer or no further retry is allowed.
     pub(super) async fn run<'s, T>(&'s self, call: &Call<'_>, attempt: impl Fn() -> BoxFuture<'s, Result<T, StoreError>>) -> Ended<T> {
         let mut failed: Option<StoreError> = None;
         let mut unclear = false;
         for retry in 0.. {
             let result = match (self.round(call, &attempt).await, failed.take()) {
-                // That the store is not asked any more says less than why.
+                // The previous failure is more informative than the open breaker.
                 (Err(StoreError::Resting(_)), Some(failure)) => Err(failure),
                 (result, _) => result,
             };
@@ -68,7 +68,7 @@ impl Resilient {
         unreachable!("attempts are bounded")
     }
 
-    /// Waits before another attempt; false when there shall be none.
+    /// Waits before a retry. Returns `false` if there should be none.
     async fn pause_before_retry(&self, call: &Call<'_>, retry: u32, failure: &StoreError) -> bool {
         let now = self.clock.monotonic();
         let pause = self.pause(retry) + failure.retry_in().unwrap_or_default();
@@ -86,13 +86,13 @@ impl Resilient {
         true
     }
 
-    /// Uniform between zero and a bound that doubles: callers that failed together do not come back together.
+    /// Exponential backoff with full jitter, so that callers that failed together do not retry together.
     fn pause(&self, retry: u32) -> Duration {
         let bound = self.settings.pause.saturating_mul(1 << retry.min(20)).min(self.settings.pause_max);
         bound.mul_f64(self.random.next_u64() as f64 / u64::MAX as f64)
     }
 
-    /// One attempt; for a read that takes unusually long, a second beside it.
+    /// Runs one attempt, and hedges it if it is an unusually slow read.
     async fn round<'s, T>(&'s self, call: &Call<'_>, attempt: &impl Fn() -> BoxFuture<'s, Result<T, StoreError>>) -> Result<T, StoreError> {
         let slot = self.slot(call).await?;
         let Some(bytes) = call.hedged_bytes else { return self.attempt(call, slot, attempt()).await };
@@ -103,7 +103,7 @@ impl Resilient {
             None => first.await,
         };
         if result.is_ok() {
-            // Where the second was faster, the first took at least as long: the longest twentieth stays the longest.
+            // Time from the first attempt, even if the hedge won: it took at least this long, so the slowest 5% stay the slowest.
             self.latencies.record(bytes, self.clock.monotonic().saturating_sub(began));
         }
         result
@@ -114,7 +114,7 @@ impl Resilient {
         (delay < call.attempt_timeout).then_some(delay)
     }
 
-    /// Sends a second read once the first has taken `delay`; the first answer counts, and a failure only when both failed.
+    /// Sends a second read after `delay`. The first answer wins, and the call fails only if both do.
     async fn hedge<'s, T>(
         &'s self,
         call: &Call<'_>,
@@ -127,7 +127,7 @@ impl Resilient {
             Either::Left((result, _)) => return result,
             Either::Right(((), first)) => first,
         };
-        // A read that waits for its turn is not slow on account of the store: then there is no free slot either.
+        // Hedge only if a slot is free. A read that is slow because of queueing is not the store's fault.
         let Ok(slot) = self.slots.try_acquire() else { return first.await };
         let now = self.clock.monotonic();
         if self.breaker.check(now).is_err() || !self.budget.take_for_hedge(now) {
@@ -151,7 +151,7 @@ impl Resilient {
         }
     }
 
-    /// Waits for the turn of an attempt.
+    /// Waits for a concurrency slot.
     async fn slot(&self, call: &Call<'_>) -> Result<SemaphorePermit<'_>, StoreError> {
         let now = self.clock.monotonic();
         self.breaker.check(now).map_err(|rest| self.resting(call, rest))?;
@@ -216,7 +216,8 @@ fn outcome<T>(result: &Result<T, StoreError>) -> &'static str {
     }
 }
 
-/// Whether a failure tells that the store is not well. One that comes of racing calls does not, and is bounded by the attempts of each.
+/// Whether a failure suggests an unhealthy store. Conflicts between racing calls do not; only each call's attempt limit bounds their
+/// retries.
 fn blames_store(failure: &StoreError) -> bool {
     !matches!(failure, StoreError::Remote(failure) if failure.problem == RemoteProblem::Conflict)
 }

@@ -1,16 +1,16 @@
-//! How long reads took lately.
+//! Recent read latencies.
 
 use parking_lot::Mutex;
 use std::time::Duration;
 
-/// Reads that are looked back on, of each class.
+/// Samples kept per size class.
 const KEPT: usize = 200;
-/// Reads without which nothing is concluded.
+/// Minimum samples for an estimate.
 const KEPT_MIN: usize = 40;
-/// Largest reads of each class but the last.
+/// Upper bounds of all size classes but the last.
 const CLASSES: [u64; 3] = [128 << 10, 1 << 20, 8 << 20];
 
-/// Times of recent reads, by how many bytes were read.
+/// Recent read latencies by size class.
 #[derive(Default)]
 pub(super) struct Latencies([Mutex<Recent>; CLASSES.len() + 1]);
 
@@ -33,7 +33,7 @@ impl Latencies {
         }
     }
 
-    /// The time within which 95 % of recent reads of about as many bytes were through, if there were enough to tell.
+    /// 95th percentile latency of recent reads of similar size, if there are enough samples.
     pub(super) fn p95(&self, bytes: u64) -> Option<Duration> {
         let mut times = self.of(bytes).lock().times.clone();
         let place = times.len() * 95 / 100;

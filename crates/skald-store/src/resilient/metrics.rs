@@ -7,7 +7,6 @@ use prometheus_client::registry::Registry;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-/// Every metric of calls to a store that may fail.
 pub struct Metrics {
     attempts: Family<Ended, Counter>,
     retries: Family<Of, Counter>,
@@ -42,7 +41,6 @@ struct Outcome {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Metrics {
             attempts: Family::default(),
@@ -99,7 +97,7 @@ impl Metrics {
     }
 }
 
-/// One more in a gauge for as long as it lives.
+/// Increments a gauge until dropped.
 pub(super) struct Counted<'a>(&'a Gauge);
 
 impl<'a> Counted<'a> {

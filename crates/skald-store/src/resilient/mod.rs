@@ -1,27 +1,27 @@
-//! Calls to a store that may be slow, fail or go away.
+//! Timeouts and retries for a store that may be slow, failing or unreachable.
 //!
-//! [`Resilient`] wraps a store that makes one attempt for each call, such as S3. Around it, every call
+//! [`Resilient`] wraps a store that makes one attempt per call, such as S3, and adds:
 //!
-//! - **ends**: each attempt has a timeout that grows with its bytes, and so has the call with all its attempts and pauses;
-//! - **is tried again** when it failed, after a pause drawn from zero to a bound that doubles, later if the store asks for that. What the store
-//!   *answers* (no such object, the name is taken, denied …) is no failure and final. Retries come out of a **budget**: a share of the calls and
-//!   a small reserve, for all calls together. A store that fails for all gets a tenth more requests, not four times as many;
-//! - **fails at once** when too large a share of recent attempts failed: the store is left alone for a while, then a few attempts try whether it is
-//!   well again (a circuit breaker: closed, open, half-open);
-//! - **is sent twice** when it is a read that takes longer than nearly all recent ones of its size did. The first answer counts, the other is
-//!   dropped. This comes out of the budget, too. Puts and listings are never sent twice at a time;
-//! - **waits** when too many are under way.
+//! - **Timeouts** for each attempt and for the whole call, including pauses. Both grow with the number of bytes.
+//! - **Retries** with exponential backoff and full jitter, plus any delay that the store asks for. Definite *answers* (not found, name
+//!   taken, denied …) are final. Retries draw on a shared **budget**: a fraction of all calls plus a small reserve. A store that fails
+//!   every call gets 10% more requests, not four times as many.
+//! - **A circuit breaker.** If too many recent attempts failed, calls fail immediately for a while. Then a few trial attempts check whether
+//!   the store has recovered.
+//! - **Hedged reads.** A read that is slower than nearly all recent reads of its size is sent again. The first answer wins and the other is
+//!   dropped. Hedges also draw on the budget. Puts and listings are never hedged.
+//! - **A concurrency limit.** Excess calls wait.
 //!
 //! # Unclear puts
 //!
-//! A put whose answer was lost may have been done, or may be done later. `put` and `delete` are simply repeated: it comes to the same, as long as
-//! nobody puts other bytes under the name meanwhile. `put_if_absent` is repeated, too; when the repetition is told that the name is taken, the
-//! object may be that of the first attempt. Up to [`SETTLED_LEN_MAX`] it is read back: if it has the bytes of this call, the call has won. So
-//! exactly one of several racers wins as long as no two put equal bytes; who needs that puts an id into the bytes that was drawn for this put
-//! (manifests, owner objects). Larger objects are not read back: the call says [`StoreError::AlreadyExists`], and the caller compares digests, as it
-//! has to do anyway, since an earlier process may have put the same object.
+//! A put whose response was lost may have taken effect, or may do so later. `put` and `delete` are simply retried, which is safe unless
+//! another writer puts different bytes under the name in the meantime. `put_if_absent` is retried too, and if the retry finds the name
+//! taken, the object may be from the first attempt. Objects up to [`SETTLED_LEN_MAX`] are read back, and the call succeeds if the bytes
+//! match. Exactly one racing writer wins as long as no two put the same bytes, so callers that rely on this embed a unique id (manifests,
+//! owner objects). For larger objects the call returns [`StoreError::AlreadyExists`] and the caller compares digests, which it must do
+//! anyway because an earlier process may have put the same object.
 //!
-//! Where the call itself fails, all stays open, and the caller has to find out by the same means.
+//! If the whole call fails, the outcome is unknown and the caller must resolve it in the same way.
 
 mod breaker;
 mod budget;
@@ -47,10 +47,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Largest object that is read back when nobody knows whose put it was.
+/// Largest object that is read back to find out whose put won.
 pub const SETTLED_LEN_MAX: usize = 1 << 20;
 
-/// An object store whose calls end, and are tried again within bounds. See the [module](self).
+/// An object store with timeouts and bounded retries. See the [module](self).
 pub struct Resilient {
     inner: Arc<dyn ObjectStore>,
     settings: Settings,
@@ -64,7 +64,7 @@ pub struct Resilient {
 }
 
 impl Resilient {
-    /// Wraps `inner`, each call of which is one attempt. `random` draws the pauses.
+    /// Wraps `inner`, which must make one attempt per call. `random` supplies the jitter.
     pub fn new(inner: Arc<dyn ObjectStore>, settings: Settings, clock: Arc<dyn Clock>, random: Arc<dyn Random>, metrics: Metrics) -> Self {
         let concurrency = settings.concurrency.clamp(1, Semaphore::MAX_PERMITS);
         metrics.attempts_limit.set(concurrency as i64);

@@ -1,51 +1,50 @@
 use std::time::Duration;
 
-/// Time for the bytes of one attempt at most: a day.
+/// Cap on the transfer time of one attempt.
 const TRANSFER_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// How patient [`super::Resilient`] is.
+/// Timeouts and retry limits of [`super::Resilient`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
-    /// Time for one attempt, besides that for its bytes.
+    /// Timeout for one attempt, excluding transfer time.
     pub attempt_timeout: Duration,
-    /// Time for the bytes of a put at least, however few they are: a queue must drain over a slow line.
+    /// Minimum transfer time allowed for a put of any size, so that the queue can drain over a slow link.
     pub put_time: Duration,
-    /// Time for a whole call with all its attempts, besides that for its bytes.
+    /// Timeout for a call with all its attempts, excluding transfer time.
     pub call_timeout: Duration,
-    /// Bytes per second below which a transfer counts as hanging: each attempt gets the time that its bytes take at this speed.
+    /// Slowest acceptable transfer rate in bytes per second. Determines each attempt's transfer time.
     pub speed_min: u64,
-    /// Time for one listing, which may be many requests.
+    /// Timeout for one listing, which may take many requests.
     pub list_timeout: Duration,
-    /// Attempts for one call, the first among them.
+    /// Attempts per call, including the first.
     pub attempts_max: u32,
-    /// The pause before the first retry is drawn from zero to this; with each further retry the bound doubles.
+    /// Upper bound of the random pause before the first retry. Doubles with each retry.
     pub pause: Duration,
-    /// Where the bound stops to double.
+    /// Cap on that bound.
     pub pause_max: Duration,
-    /// Further attempts, as a share of all calls, that may be made when attempts fail or are slow.
+    /// Retries and hedges allowed, as a fraction of all calls.
     pub retry_share: f64,
-    /// Further attempts on top of that share, each minute. 0: none at all, whatever the share.
+    /// Additional retries and hedges per minute. 0 disables both, regardless of the share.
     pub retry_reserve: u32,
-    /// Attempts in progress at a time. More wait.
+    /// Maximum concurrent attempts. Others wait.
     pub concurrency: usize,
-    /// A second read is not sent earlier than this after the first.
+    /// Minimum delay before a read is hedged.
     pub hedge_delay_min: Duration,
-    /// When the store is left alone.
     pub breaker: BreakerSettings,
 }
 
-/// When a store that fails is left alone.
+/// Circuit breaker thresholds.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BreakerSettings {
-    /// Attempts that are looked back on.
+    /// Number of recent attempts considered.
     pub window: usize,
-    /// Attempts without which nothing is concluded.
+    /// Minimum attempts before the failure share applies.
     pub attempts_min: usize,
-    /// Share of failures at which the store is left alone.
+    /// Share of failures that opens the breaker.
     pub failure_share: f64,
-    /// Failures in a row at which it is, however well it did before: a store that hangs fails slowly.
+    /// Consecutive failures that open it regardless of earlier successes, because a hanging store produces failures slowly.
     pub failures_in_a_row: usize,
-    /// For how long, before single attempts try whether it is well again.
+    /// How long it stays open before allowing trial attempts.
     pub rest: Duration,
 }
 
@@ -76,25 +75,25 @@ impl Default for BreakerSettings {
 }
 
 impl Settings {
-    /// For a store of which one request, with a body of up to `body_max` bytes, may take `timeout`.
+    /// Settings for a store where one request with a body of up to `body_max` bytes may take `timeout`.
     pub fn for_requests(timeout: Duration, body_max: u64) -> Self {
         let settings = Settings::default();
         let speed = (body_max as f64 / timeout.as_secs_f64()) as u64;
         Settings { put_time: timeout, speed_min: settings.speed_min.min(speed).max(1), ..settings }
     }
 
-    /// Time for a put of so many bytes, besides that for an attempt.
+    /// Time allowed for putting `bytes`, on top of the attempt timeout.
     pub(super) fn time_to_put(&self, bytes: u64) -> Duration {
         self.transfer_time(bytes).max(self.put_time)
     }
 
     /// Time for `bytes` at the slowest speed, in whole seconds.
     pub(super) fn transfer_time(&self, bytes: u64) -> Duration {
-        // Ranges that no object can have are answered at once.
+        // The cap is harmless: impossibly large ranges are answered immediately.
         Duration::from_secs(bytes / self.speed_min.max(1)).min(TRANSFER_MAX)
     }
 
-    /// Time for so many names to go, besides that for an attempt: a second for each 100.
+    /// Time allowed for deleting `names` objects, on top of the attempt timeout: one second per 100.
     pub(super) fn time_to_delete(&self, names: usize) -> Duration {
         Duration::from_secs(names as u64 / 100).min(TRANSFER_MAX)
     }

@@ -34,7 +34,7 @@ fn seeded_rig(settings: Settings, seed: u64) -> Rig {
     Rig { world, memory, faulty, store }
 }
 
-/// Never leaves the store alone.
+/// A breaker that never opens.
 fn no_breaker() -> BreakerSettings {
     BreakerSettings { failure_share: 2.0, failures_in_a_row: usize::MAX, ..BreakerSettings::default() }
 }
@@ -64,7 +64,7 @@ impl Rig {
         self.call(self.store.get_range(name, 0..len)).0
     }
 
-    /// What the store inside holds.
+    /// The object's bytes in the inner store.
     fn held(&self, name: &str) -> Option<Bytes> {
         let metas = self.memory.list("").now_or_never().unwrap().unwrap();
         let size = metas.into_iter().find(|meta| meta.name == name)?.size;
@@ -83,7 +83,7 @@ fn refused(name: &str, problem: RemoteProblem, retry_after: Option<Duration>) ->
     }))
 }
 
-/// The store asks to be asked again in seven seconds.
+/// A throttling error with a retry delay of seven seconds.
 fn throttled(name: &str) -> StoreError {
     refused(name, RemoteProblem::Throttled, Some(7 * SECOND))
 }
@@ -111,7 +111,7 @@ fn keeps_them_on_a_store_that_fails_loses_answers_and_hangs() {
         for fault in [Fault::Fail, Fault::LoseAnswer, Fault::HoldAnswer, Fault::Hang, Fault::Slow(2 * SECOND)] {
             rig.faulty.inject(fault.always().with_probability(0.05));
         }
-        // Its object of 3 MiB is put with `put`: no other is too large to be read back.
+        // The suite's 3 MiB object uses plain `put`, and all others are small enough to read back.
         rig.world.clock.drive(suite(&rig.store, "suite"));
         assert!(rig.faulty.requests() > sound + 30, "{} requests", rig.faulty.requests());
     }

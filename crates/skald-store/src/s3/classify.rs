@@ -1,4 +1,4 @@
-//! What came of a request that failed: the SDK's errors and the store's codes onto ours.
+//! Maps SDK errors and S3 error codes to our errors.
 
 use crate::{RemoteAnswer, RemoteProblem};
 use aws_credential_types::provider::error::CredentialsError;
@@ -7,7 +7,7 @@ use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use std::error::Error;
 use std::time::Duration;
 
-/// Most characters of a store's words that a message repeats.
+/// Maximum characters quoted from a store's error message.
 const WORDS_MAX: usize = 300;
 
 /// Why a request failed.
@@ -17,7 +17,7 @@ pub(super) enum Reason {
     NotFound,
     /// An object has the name already.
     Exists,
-    /// The range begins behind the end.
+    /// The range starts past the end.
     OutOfRange,
     /// Anything else.
     Problem { problem: RemoteProblem, answer: Option<Box<RemoteAnswer>>, source: Option<Box<dyn Error + Send + Sync>> },
@@ -42,7 +42,7 @@ impl Reason {
         }
     }
 
-    /// Whether the store is likely to charge for it: it does not for its own faults, nor for what it never got.
+    /// Whether the request is likely to be billed. Server errors and requests that never arrived are not.
     pub(super) fn is_charged(&self) -> bool {
         match self {
             Self::NotFound | Self::Exists | Self::OutOfRange => true,
@@ -53,7 +53,7 @@ impl Reason {
     }
 }
 
-/// Reads the SDK's error.
+/// Classifies an SDK error.
 pub(super) fn reason<E>(error: SdkError<E, HttpResponse>) -> Reason
 where
     E: ProvideErrorMetadata + Error + Send + Sync + 'static,
@@ -74,12 +74,12 @@ where
         SdkError::DispatchFailure(ref failed) if failed.is_timeout() => Reason::caused_by(RemoteProblem::Timeout, innermost(&error)),
         SdkError::DispatchFailure(ref failed) if failed.is_user() => Reason::caused_by(RemoteProblem::Refused, innermost(&error)),
         SdkError::DispatchFailure(_) => Reason::caused_by(RemoteProblem::Unreachable, innermost(&error)),
-        // Construction, and kinds that later versions may add: never sent.
+        // Construction failures and future variants: the request was never sent.
         _ => Reason::caused_by(RemoteProblem::Refused, innermost(&error)),
     }
 }
 
-/// The store's answer onto what it means.
+/// Classifies an error response.
 pub(super) fn of_answer(answer: RemoteAnswer, region: Option<&str>) -> Reason {
     let problem = match (answer.status, answer.code.as_deref().unwrap_or_default()) {
         (_, "NoSuchBucket") => RemoteProblem::NoBucket,
@@ -90,16 +90,17 @@ pub(super) fn of_answer(answer: RemoteAnswer, region: Option<&str>) -> Reason {
         (_, "AuthorizationHeaderMalformed" | "PermanentRedirect" | "TemporaryRedirect" | "IllegalLocationConstraintException") => {
             RemoteProblem::WrongRegion(region.map(str::to_owned))
         }
-        // The SDK learns the difference from the answer: the next request is right.
+        // The SDK learns the clock skew from the response and corrects the next request.
         (_, "RequestTimeTooSkewed") => RemoteProblem::Failed,
         (_, "RequestTimeout") => RemoteProblem::Timeout,
         (_, "InternalError") => RemoteProblem::Failed,
         (_, "InvalidAccessKeyId" | "InvalidClientTokenId") => RemoteProblem::UnknownAccessKey,
         (_, "SignatureDoesNotMatch") => RemoteProblem::WrongSecretKey,
-        // An upload that is gone was aborted, or completed by an attempt whose answer was lost: doing all of it again settles it.
+        // The upload was aborted, or completed by an attempt whose response was lost. Retrying the whole put resolves both.
         (_, "NoSuchUpload") => RemoteProblem::Conflict,
         (404, "NoSuchKey") => return Reason::NotFound,
-        // S3 gives its code with every answer to what we ask. This one is of a proxy, or of another server; the SDK makes "NotFound" of an empty body.
+        // S3 sends an error code for all our requests, so this came from a proxy or another server. The SDK reports an empty body as
+        // "NotFound".
         (404, "NotFound" | "") => RemoteProblem::NotAStore,
         (412, _) => return Reason::Exists,
         (416, _) => return Reason::OutOfRange,
@@ -110,7 +111,7 @@ pub(super) fn of_answer(answer: RemoteAnswer, region: Option<&str>) -> Reason {
         (429, _) => RemoteProblem::Throttled,
         (501 | 505, _) => RemoteProblem::Refused,
         (500.., _) => RemoteProblem::Failed,
-        // Not what a store answers.
+        // Not a valid S3 response.
         (200..=299, "") => RemoteProblem::Broken,
         _ => RemoteProblem::Refused,
     };
@@ -128,12 +129,12 @@ fn answer(raw: &HttpResponse, code: Option<&str>, message: Option<&str>) -> Remo
     }
 }
 
-/// A text of the store as part of one line of ours.
+/// Truncates text from the store and makes it safe for a one-line message.
 pub(super) fn plain(text: &str) -> String {
     text.chars().take(WORDS_MAX).map(|c| if c.is_control() { ' ' } else { c }).collect::<String>().trim().to_owned()
 }
 
-/// What is wrong with the credentials, if that is it.
+/// The credentials problem behind `error`, if any.
 fn credentials_problem(error: &(dyn Error + 'static)) -> Option<RemoteProblem> {
     let found = causes(error).find_map(|cause| cause.downcast_ref::<CredentialsError>())?;
     Some(match found {
@@ -142,7 +143,7 @@ fn credentials_problem(error: &(dyn Error + 'static)) -> Option<RemoteProblem> {
     })
 }
 
-/// The first cause as a text with the ones behind it: the SDK's outer errors say only that there is one.
+/// Formats the error's causes. Skips the SDK's outer error, which carries no detail.
 fn innermost(error: &(dyn Error + 'static)) -> String {
     let mut texts: Vec<String> = causes(error).skip(1).map(|cause| plain(&cause.to_string())).collect();
     texts.dedup();

@@ -21,35 +21,34 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// How long a body may stand still before its request is given up.
+/// How long a body may stall before its request is aborted.
 const STALL_MAX: Duration = Duration::from_secs(10);
-/// Region that is signed for where a server of its own has none.
+/// Signing region for a custom endpoint without a region.
 const ANY_REGION: &str = "us-east-1";
 
-/// What names a server that is not Amazon's, where the configuration does not. The first that is set counts.
+/// Variables that set a custom endpoint if the configuration has none. The first one set wins.
 const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
-/// What keeps the SDK from asking the machine.
+/// Stops the SDK from using the instance metadata service.
 const NO_METADATA: &str = "AWS_EC2_METADATA_DISABLED";
 
-/// How long the metadata service of a machine that boots may take to say what it knows.
+/// How long the instance metadata service may take to come up during boot.
 pub const MACHINE_STARTS: Duration = Duration::from_secs(120);
 
-/// Why there is no client.
+/// Why the client could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// Nothing says where the bucket is.
+    /// No region is configured.
     #[error("no region for the bucket: set storage.s3.region or AWS_REGION, or storage.s3.endpoint for a server of your own")]
     NoRegion,
-    /// Neither, nor does the machine's metadata service, which may come up later.
+    /// No region is configured or available from the instance metadata service, which may come up later.
     #[error("no region for the bucket, nor from the metadata service of this machine: set storage.s3.region or AWS_REGION")]
     NoRegionYet,
-    /// The environment names a proxy that is none.
+    /// The proxy in the environment is invalid.
     #[error("HTTPS_PROXY does not name a proxy")]
     Proxy(#[source] ProxyError),
 }
 
 impl ConnectError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::NoRegionYet => ErrorKind::Unavailable,
@@ -58,14 +57,14 @@ impl ConnectError {
     }
 }
 
-/// Where the right to use a bucket comes from.
+/// Source of the credentials for a bucket.
 #[derive(Clone)]
 pub enum Credentials {
-    /// From where the AWS tools take it: environment, profile, web identity, container, the machine's role; renewed as it expires.
+    /// The default AWS chain: environment, profile, web identity, container, instance role. Refreshed on expiry.
     Found,
-    /// This access key.
+    /// A static access key.
     Given {
-        /// Its id.
+        /// The access key id.
         access_key: String,
         secret_key: String,
     },
@@ -75,16 +74,16 @@ pub enum Credentials {
 pub(super) struct Connected {
     pub(super) client: Client,
     pub(super) is_tls: bool,
-    /// Whether bodies are sent with a checksum where S3 does not ask for one; some servers know none.
+    /// Whether to send checksums that S3 does not require. Some servers do not support them.
     pub(super) sends_checksums: bool,
-    /// Whether the machine's metadata service is asked for credentials where there are no others.
+    /// Whether credentials fall back to the instance metadata service.
     pub(super) asks_machine: bool,
 }
 
-/// Makes the client. Talks to nobody but the machine's metadata service, and that only to find the region.
+/// Creates the client. Contacts only the instance metadata service, and only to find the region.
 pub(super) async fn connect(config: &S3Config, credentials: Credentials, clock: Arc<dyn Clock>) -> Result<Connected, ConnectError> {
     let http = https_client(proxy(variable).map_err(ConnectError::Proxy)?);
-    // How long a whole request takes, its body included, is bounded around it: the SDK's own bound ends with the head of the answer.
+    // We apply the request timeout ourselves, because the SDK's does not cover the response body.
     let timeouts = TimeoutConfig::builder().connect_timeout(config.connect_timeout);
     let time = SdkTime(clock);
     let mut loader = aws_config::defaults(BehaviorVersion::v2026_01_12())
@@ -92,14 +91,14 @@ pub(super) async fn connect(config: &S3Config, credentials: Credentials, clock: 
         .sleep_impl(time.clone())
         .time_source(time)
         .timeout_config(timeouts.build())
-        // Whoever calls decides about another attempt; it knows what the first may have done.
+        // The caller decides whether to retry, since it knows what the first attempt may have done.
         .retry_config(RetryConfig::disabled())
         .stalled_stream_protection(StalledStreamProtectionConfig::enabled().grace_period(STALL_MAX).build())
         .response_checksum_validation(ResponseChecksumValidation::WhenRequired);
     let endpoint = config.endpoint.clone().or_else(|| ENDPOINT_VARIABLES.into_iter().find_map(variable));
     loader = match (&config.region, endpoint.is_none()) {
         (Some(region), _) => loader.region(Region::new(region.clone())),
-        // The metadata service of the machine says nothing of a server that is not Amazon's.
+        // Instance metadata is irrelevant to a custom endpoint.
         (None, false) => loader.region(
             RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new())
                 .or_else(ProfileFileRegionProvider::new())
@@ -126,19 +125,20 @@ pub(super) async fn connect(config: &S3Config, credentials: Credentials, clock: 
     }
     let is_tls = !shared.endpoint_url().is_some_and(|endpoint| endpoint.starts_with("http://"));
     if !is_tls {
-        // A machine without certificates can do that much.
+        // Plain HTTP works on a machine without certificates.
         builder = builder.http_client(HttpBuilder::new().build_http());
     }
     let sends_checksums = shared.request_checksum_calculation() != Some(RequestChecksumCalculation::WhenRequired);
     Ok(Connected { client: Client::from_conf(builder.build()), is_tls, sends_checksums, asks_machine })
 }
 
-/// What the environment says, unless that is nothing.
+/// An environment variable, unless it is unset or empty.
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// The proxy for servers behind TLS, as `variable` names it. Servers without TLS stand in the same network, as the metadata service of a machine does.
+/// The proxy for HTTPS endpoints, read through `variable`. Plain HTTP endpoints, like the instance metadata service, are assumed to be on
+/// the local network.
 fn proxy(variable: impl Fn(&str) -> Option<String>) -> Result<ProxyConfig, ProxyError> {
     let either = |upper: &str| variable(upper).or_else(|| variable(&upper.to_lowercase()));
     let Some(url) = either("HTTPS_PROXY") else { return Ok(ProxyConfig::disabled()) };
@@ -160,7 +160,7 @@ fn https_client(proxy: ProxyConfig) -> SharedHttpClient {
     })
 }
 
-/// Our clock as the SDK wants one.
+/// Adapts our clock to the SDK.
 #[derive(Clone)]
 struct SdkTime(Arc<dyn Clock>);
 
@@ -178,7 +178,7 @@ impl TimeSource for SdkTime {
 
 impl AsyncSleep for SdkTime {
     fn sleep(&self, duration: Duration) -> Sleep {
-        // The SDK wants a future that threads can share; a shared one is.
+        // The SDK needs a `Sync` future, which `shared` provides.
         Sleep::new(self.0.sleep(duration).shared())
     }
 }

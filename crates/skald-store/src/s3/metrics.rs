@@ -7,7 +7,6 @@ use prometheus_client::registry::Registry;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-/// Every metric of the S3 backend.
 #[derive(Clone)]
 pub struct Metrics {
     requests: Family<Ended, Counter>,
@@ -40,7 +39,7 @@ pub(super) struct Prices {
     pub(super) get: f64,
 }
 
-/// What S3 asks for a request.
+/// How S3 bills a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PriceClass {
     /// Puts, copies and lists.
@@ -51,7 +50,6 @@ pub(super) enum PriceClass {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let seconds = || Histogram::new(exponential_buckets(0.001, 2.0, 17));
         let metrics = Metrics {
@@ -78,7 +76,7 @@ impl Metrics {
         metrics
     }
 
-    /// Counts a request that ended, and what it costs unless the store did not answer or failed.
+    /// Records a finished request, and its cost if `is_charged`.
     pub(super) fn ended(&self, operation: Operation, outcome: &'static str, took: Duration, is_charged: bool, prices: Prices) {
         let name = operation.name();
         self.requests.get_or_create(&Ended { operation: name, outcome }).inc();

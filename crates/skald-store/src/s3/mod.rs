@@ -1,11 +1,12 @@
-//! Objects in a bucket of S3, or of a server that speaks its protocol.
+//! Object store backend for S3 and compatible servers.
 //!
-//! A name lies at the key `<prefix>/<name>`. One call is one request, except that lists come in pages of 1,000 names, several ranges in several requests,
-//! and bodies above 128 MiB in parts. Nothing is tried again here, and no failure is hidden: [`StoreError::kind`] says which are worth another try.
+//! An object's key is `<prefix>/<name>`. Each call is one request, except that listings are paged by 1,000 names, multiple ranges take
+//! multiple requests, and bodies above 128 MiB use multipart upload. This layer never retries or hides a failure; [`StoreError::kind`] says
+//! which are worth retrying.
 //!
-//! What is verified by whom: a body is sent with its CRC-32, which the server compares before it stores anything; over TLS nothing else is needed, over
-//! plain HTTP the signature covers the body too. What is read is compared with the length asked for. Its bytes are compared by the reader: every
-//! part of every file of ours has a checksum of its own, which also finds what went wrong while it lay there.
+//! Integrity: bodies are sent with a CRC-32 that the server verifies before storing them. That is enough over TLS; over plain HTTP the
+//! signature also covers the body. Reads are checked here only for length. Readers verify the content: every part of our files has its own
+//! checksum, which also detects corruption at rest.
 
 mod classify;
 mod client;
@@ -33,7 +34,7 @@ use skald_model::seam::{Clock, Spawner};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Requests for ranges of one object at a time.
+/// Concurrent range requests per object.
 const GETS_AT_A_TIME: usize = 8;
 
 /// A bucket, or a folder in it, as an object store.
@@ -42,27 +43,24 @@ pub struct S3Store {
     spawner: Arc<dyn Spawner>,
 }
 
-/// What an [`S3Store`] is made of.
+/// Dependencies of an [`S3Store`].
 pub struct Parts {
     /// The bucket, and the folder in it.
     pub url: S3Url,
-    /// How to ask for it.
     pub config: S3Config,
-    /// By what right.
     pub credentials: Credentials,
-    /// Signs requests with its time, and bounds them.
+    /// For request signing and timeouts.
     pub clock: Arc<dyn Clock>,
-    /// Cleans up after uploads that nobody waits for any more.
+    /// Cleans up cancelled uploads.
     pub spawner: Arc<dyn Spawner>,
-    /// What is counted.
     pub metrics: Metrics,
 }
 
 impl S3Store {
-    /// Makes the client of a bucket. Whether the bucket is there, and may be used, is found out by the first request.
+    /// Creates a client for a bucket. A missing bucket or permission is only detected by the first request.
     ///
     /// # Errors
-    /// When nothing says where the bucket is, or the environment names a proxy that is none.
+    /// When no region can be found, or the proxy in the environment is invalid.
     pub async fn connect(parts: Parts) -> Result<Self, ConnectError> {
         let Parts { url, config, credentials, clock, spawner, metrics } = parts;
         let connected = client::connect(&config, credentials, clock.clone()).await?;
@@ -83,12 +81,12 @@ impl S3Store {
         }
     }
 
-    /// Parts that cover `ranges`, ascending, and what is known of the object's size: it, or where it ends at the latest.
+    /// Returns the parts that cover `ranges` in ascending order, and the object's size or an upper bound on it.
     async fn fetch(&self, name: &str, ranges: &[Range<u64>]) -> Result<(Vec<Part>, u64), StoreError> {
         let fetch = |range: Range<u64>| async move {
             let fetched = self.requests.get(name, range.clone()).await?;
             let size = fetched.size.unwrap_or(range.start);
-            // A range that begins behind the end says no more than that; nothing needs the parts behind it.
+            // A range that starts past the end only bounds the size. The parts after it are not needed.
             let is_short = size < range.end;
             Ok::<_, StoreError>((Part { start: range.start, bytes: fetched.bytes }, size, is_short))
         };

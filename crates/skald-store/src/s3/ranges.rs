@@ -1,17 +1,17 @@
-//! Which ranges to ask for, and how to make those that were asked of us from them.
+//! Plans range requests and assembles the caller's ranges from the responses.
 
 use bytes::{Bytes, BytesMut};
 use std::ops::Range;
 
-/// Bytes between two ranges that are rather read than asked for again.
+/// Gaps smaller than this are read through to save a request.
 const GAP_MAX: u64 = 16 << 10;
-/// Bytes of one request; a longer range is split, so that its parts come side by side.
+/// Maximum bytes per request. Longer ranges are split and fetched in parallel.
 pub(super) const REQUEST_LEN_MAX: u64 = 16 << 20;
-/// No object is as long, and no server reads a larger number as one.
+/// No object is this large, and servers cannot parse larger offsets.
 const OBJECT_LEN_MAX: u64 = 1 << 53;
 
-/// Requests for `ranges`, ascending: neighbours are joined where they fit into one, long ones are split. Empty and impossible ranges need none, but of
-/// nothing else there would be no answer: the first byte is asked for then, since the answer has the size.
+/// Plans the requests for `ranges`, in ascending order. Nearby ranges are coalesced and long ones split. Empty and impossible ranges need
+/// no request, but if there are no others we request the first byte to learn the size.
 pub(super) fn plan(ranges: &[Range<u64>]) -> impl Iterator<Item = Range<u64>> + Send + use<> {
     let mut wanted: Vec<Range<u64>> =
         ranges.iter().filter(|range| range.start < range.end && range.end <= OBJECT_LEN_MAX).cloned().collect();
@@ -29,7 +29,7 @@ pub(super) fn plan(ranges: &[Range<u64>]) -> impl Iterator<Item = Range<u64>> + 
     spans.into_iter().flat_map(split)
 }
 
-/// Whether a range is read with the one before it. One that overlaps is, however long both are.
+/// Whether to coalesce a range with the previous one. Overlapping ranges always are, regardless of length.
 fn joins(last: &Range<u64>, next: &Range<u64>) -> bool {
     next.start < last.end || (next.start - last.end < GAP_MAX && last.end.max(next.end) - last.start <= REQUEST_LEN_MAX)
 }
@@ -42,12 +42,12 @@ fn split(span: Range<u64>) -> impl Iterator<Item = Range<u64>> {
     })
 }
 
-/// What came of one request.
+/// The response to one request.
 #[derive(Debug)]
 pub(super) struct Part {
     /// Where its bytes begin in the object.
     pub(super) start: u64,
-    /// All that the object has of the range.
+    /// The requested range, truncated at the end of the object.
     pub(super) bytes: Bytes,
 }
 
@@ -57,8 +57,8 @@ impl Part {
     }
 }
 
-/// A range of ours from the parts that cover it, ascending. It owns its bytes alone unless it is the whole of a part: one that is kept does not keep its
-/// neighbours in memory.
+/// Extracts `range` from the sorted parts that cover it. Copies the bytes unless the range is exactly one part, so that keeping it does not
+/// pin its neighbours in memory.
 pub(super) fn assemble(range: &Range<u64>, parts: &[Part]) -> Bytes {
     if range.is_empty() {
         return Bytes::new();

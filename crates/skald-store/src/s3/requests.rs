@@ -1,4 +1,4 @@
-//! Single requests to S3: each measured, counted, bounded in time, and its failure named.
+//! Individual S3 requests, with metrics, timeouts and error classification.
 
 use super::classify::{Reason, of_answer, plain, reason};
 use super::client::{Connected, MACHINE_STARTS};
@@ -19,10 +19,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Names that S3 deletes by one request.
+/// S3's limit on keys per delete request.
 pub(super) const DELETES_MAX: usize = 1000;
 
-/// What is asked of S3.
+/// An S3 API call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Put,
@@ -37,7 +37,7 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    /// S3's own word.
+    /// The name in the S3 API.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Put => "PutObject",
@@ -61,13 +61,13 @@ impl Operation {
     }
 }
 
-/// One bucket and how to ask it.
+/// The client and settings for one bucket.
 pub(super) struct Requests {
     client: Client,
     url: S3Url,
     signs_bodies: bool,
     checksum: Option<ChecksumAlgorithm>,
-    /// Until then, by the monotonic clock, credentials that are nowhere to be found may still come.
+    /// Until this monotonic time, missing credentials count as a transient failure.
     patient_until: Duration,
     timeout: Duration,
     prices: Prices,
@@ -75,10 +75,10 @@ pub(super) struct Requests {
     metrics: Metrics,
 }
 
-/// What the object has of a range, and its size.
+/// The part of a range that exists, and the object's size.
 pub(super) struct Fetched {
     pub(super) bytes: Bytes,
-    /// `None` when the range begins at or behind the end.
+    /// `None` if the range starts at or past the end.
     pub(super) size: Option<u64>,
 }
 
@@ -87,7 +87,7 @@ impl Requests {
         Requests {
             client: connected.client,
             url,
-            // TLS keeps a body from being changed on its way; hashing it once more only costs.
+            // TLS already protects the body in transit, so hashing it again is wasted work.
             signs_bodies: !connected.is_tls,
             checksum: connected.sends_checksums.then_some(ChecksumAlgorithm::Crc32),
             patient_until: if connected.asks_machine { clock.monotonic() + MACHINE_STARTS } else { Duration::ZERO },
@@ -113,7 +113,7 @@ impl Requests {
         sent.map(drop).map_err(|reason| self.failure(Operation::Put, name, reason))
     }
 
-    /// What the object has of `range`, which is not empty.
+    /// Reads the non-empty `range`, truncated at the end of the object.
     pub(super) async fn get(&self, name: &str, range: Range<u64>) -> Result<Fetched, StoreError> {
         let asked = format!("bytes={}-{}", range.start, range.end - 1);
         let get = self.client.get_object().bucket(&self.url.bucket).key(self.key(name)).range(asked);
@@ -150,7 +150,7 @@ impl Requests {
         self.list_pages(prefix, Some("/"), |page| page.common_prefixes().iter().filter_map(name).collect()).await
     }
 
-    /// What `take` finds in all pages of a listing, sorted.
+    /// Applies `take` to every page of a listing and sorts the results.
     async fn list_pages<T: Ord>(
         &self,
         prefix: &str,
@@ -211,7 +211,7 @@ impl Requests {
         Ok(())
     }
 
-    /// Begins a multipart upload and gives its id.
+    /// Starts a multipart upload and returns its id.
     pub(super) async fn create_upload(&self, name: &str) -> Result<String, StoreError> {
         let create = self.client.create_multipart_upload().bucket(&self.url.bucket).key(self.key(name));
         let create = create.content_type("application/octet-stream").set_checksum_algorithm(self.checksum.clone());
@@ -222,7 +222,7 @@ impl Requests {
         id.await.map_err(|reason| self.failure(Operation::CreateUpload, name, reason))
     }
 
-    /// Uploads part `number`, from 1 on.
+    /// Uploads part `number`, counting from 1.
     pub(super) async fn upload_part(&self, name: &str, upload: &str, number: i32, bytes: Bytes) -> Result<CompletedPart, StoreError> {
         let len = bytes.len() as u64;
         let put = self.client.upload_part().bucket(&self.url.bucket).key(self.key(name)).upload_id(upload).part_number(number);
@@ -255,7 +255,7 @@ impl Requests {
         aborted.map(drop).map_err(|reason| self.failure(Operation::AbortUpload, name, reason))
     }
 
-    /// Waits for a request no longer than it may take, and counts it; also when the caller stops waiting.
+    /// Runs a request with a timeout and records its metrics, even if the caller is cancelled.
     async fn call<T>(&self, operation: Operation, request: impl Future<Output = Result<T, Reason>>) -> Result<T, Reason> {
         let mut running = Running { requests: self, operation, begun: self.clock.monotonic(), ended: ("dropped", true) };
         let result = match select(pin!(request), self.clock.sleep(self.timeout)).await {
@@ -281,7 +281,7 @@ impl Requests {
     }
 }
 
-/// A request under way; counted when it is over.
+/// A request in flight. Records its metrics when dropped.
 struct Running<'a> {
     requests: &'a Requests,
     operation: Operation,
@@ -298,7 +298,7 @@ impl Drop for Running<'_> {
     }
 }
 
-/// The size of an object from the answer to a range: `bytes 0-9/100`. A server may give a whole object where that is what was asked for.
+/// Parses the object's size from a range response: `bytes 0-9/100`. A server may return the whole object instead if the range covers it.
 fn object_size(content_range: Option<&str>, content_length: Option<i64>, asked: &Range<u64>) -> Result<u64, Reason> {
     let broken = |what: String| Reason::caused_by(RemoteProblem::Broken, what);
     let Some(text) = content_range else {

@@ -1,4 +1,4 @@
-//! What is asked of a server and what becomes of its answers, on a server that answers by a script. The real one is asked in `integration-tests`.
+//! Tests requests and response handling against a scripted server. `integration-tests` covers a real one.
 #![allow(clippy::disallowed_methods, reason = "the server that answers by a script has a real socket")]
 
 use super::*;
@@ -25,7 +25,7 @@ impl Request {
     }
 }
 
-/// Gives the bytes to answer with; the connection is closed behind them. `None` never answers.
+/// Returns the response bytes, after which the connection closes. `None` never responds.
 type Script = dyn Fn(&Request) -> Option<Vec<u8>> + Send + Sync;
 
 /// A server on a free port that answers by a script.
@@ -145,7 +145,7 @@ fn remote<T: std::fmt::Debug>(result: Result<T, StoreError>) -> RemoteFailure {
     }
 }
 
-/// What becomes of a put, and of a get, that is answered so.
+/// Checks the errors of a put and a get that receive this response.
 #[track_caller]
 fn check(answered: Option<Vec<u8>>, want: RemoteProblem, kind: ErrorKind) {
     let server = Scripted::start(move |_| answered.clone());
@@ -373,7 +373,7 @@ fn many_names_are_deleted_by_one_request_and_those_that_are_not_are_told() {
     });
 }
 
-/// A server on which an upload begins, and `script` answers the rest.
+/// A server that starts multipart uploads and leaves other requests to `script`.
 fn uploads(script: impl Fn(&Request) -> Option<Vec<u8>> + Send + Sync + 'static) -> Scripted {
     Scripted::start(move |request| match request.line.split(' ').next() {
         Some("POST") if request.line.contains("uploads") => {

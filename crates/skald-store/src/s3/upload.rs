@@ -1,4 +1,4 @@
-//! Multipart uploads: large bodies in parts side by side. One that fails, or whose caller stops waiting, is aborted, so that its parts cost nothing.
+//! Parallel multipart uploads for large bodies. A failed or cancelled upload is aborted, so that its parts are not billed.
 
 use super::requests::Requests;
 use crate::StoreError;
@@ -8,11 +8,11 @@ use skald_model::seam::Spawner;
 use std::sync::Arc;
 use tracing::warn;
 
-/// Bodies above it go up in parts. One put costs as much as each part does, so a data object of the usual size is put whole.
+/// Larger bodies use multipart upload. Each part is billed like a put, so a data object of the usual size is sent in one.
 pub const SINGLE_PUT_MAX: usize = 128 << 20;
-/// Bytes of a part; the last has the rest.
+/// Size of each part but the last.
 const PART_LEN: usize = 32 << 20;
-/// Parts on their way at a time.
+/// Concurrent part uploads.
 const PARTS_AT_A_TIME: usize = 4;
 
 /// Puts a body in parts.
@@ -33,7 +33,7 @@ pub(super) async fn put(
     put
 }
 
-/// An upload that was begun.
+/// An upload in progress.
 struct Upload {
     requests: Arc<Requests>,
     spawner: Arc<dyn Spawner>,

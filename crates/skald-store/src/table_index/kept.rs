@@ -1,19 +1,19 @@
-//! What an index answered, kept: an index never changes, and dashboards ask for the same streams again and again.
+//! Caches index lookups. An index never changes, and dashboards select the same streams repeatedly.
 
 use super::OpenIndex;
 use quick_cache::Weighter;
 use skald_index::{IndexedStream, Matcher, Reference};
 use std::sync::Arc;
 
-/// Number of an index file, and matchers that it was asked.
+/// Cache key: index file id and matchers.
 pub(super) type Asked = (u64, Arc<[Matcher]>);
 
 /// Streams that an index selects.
 #[derive(Debug, Clone)]
 pub enum KeptStreams {
-    /// All of them with all of their references, whenever they have rows, in the order of their labels.
+    /// All selected streams with all their references, regardless of time, sorted by labels.
     All(Arc<[IndexedStream]>),
-    /// There are too many to be kept.
+    /// Too many to cache.
     TooMany,
 }
 
@@ -39,12 +39,12 @@ fn stream_bytes(stream: &IndexedStream) -> usize {
 }
 
 impl OpenIndex {
-    /// What was [kept](OpenIndex::keep_streams) of the streams that matchers select.
+    /// The [cached](OpenIndex::keep_streams) streams for `matchers`.
     pub fn kept_streams(&self, matchers: &Arc<[Matcher]>) -> Option<KeptStreams> {
         self.of.shelf.streams.get(&(self.of.id, matchers.clone()))
     }
 
-    /// Keeps the streams that matchers select, for as long as there is room.
+    /// Caches the streams that `matchers` select.
     pub fn keep_streams(&self, matchers: Arc<[Matcher]>, streams: KeptStreams) {
         self.of.shelf.streams.insert((self.of.id, matchers), streams);
         self.of.shelf.show_bytes();

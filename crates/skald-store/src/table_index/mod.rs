@@ -27,23 +27,23 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::Mutex as AsyncMutex;
 use tracing::warn;
 
-/// Bytes read at first from a file's end: the cores of most indexes fit.
+/// Size of the first read from a file's end, enough for the core of most indexes.
 const TAIL_BYTES: u64 = 64 * 1024;
-/// Which part of what is kept of indexes may be streams that they selected.
+/// Selected streams may use 1/n of the index cache.
 const STREAMS_SHARE: u64 = 4;
 
-/// The index file that a table's manifest names. What it says holds for the objects that it covers, and for no others.
+/// The index file named by a table's manifest. Valid only for the objects it covers.
 pub struct TableIndex {
     id: u64,
     name: String,
     size: u64,
     shelf: Arc<Shelf>,
-    /// Held by the one who opens it.
+    /// Held while opening the index.
     opening: AsyncMutex<()>,
     damaged: AtomicBool,
 }
 
-/// Where open index files are kept, within a bound.
+/// Bounded cache of open index files.
 pub(crate) struct Shelf {
     store: Arc<dyn ObjectStore>,
     open: Cache<u64, Arc<OpenIndex>, OpenWeight>,
@@ -52,7 +52,6 @@ pub(crate) struct Shelf {
     metrics: IndexMetrics,
 }
 
-/// Metrics of index files.
 #[derive(Clone, Default)]
 pub(crate) struct IndexMetrics {
     bytes: Gauge,
@@ -62,10 +61,10 @@ pub(crate) struct IndexMetrics {
     row_bytes: Counter,
 }
 
-/// Why an index did not answer. The table can be read by the footers of its objects then.
+/// Why an index lookup failed. The table can still be read through its objects' footers.
 #[derive(Debug, thiserror::Error)]
 pub enum IndexError {
-    /// The store did not give the bytes.
+    /// The store read failed.
     #[error("read index file '{name}'")]
     Store {
         name: String,
@@ -82,20 +81,19 @@ pub enum IndexError {
     /// It was found to be damaged before.
     #[error("index file '{0}' is known to be damaged")]
     KnownDamaged(String),
-    /// The question is wrong.
+    /// The query is invalid.
     #[error("ask index file '{name}'")]
     Question {
         name: String,
         #[source]
         source: QueryError,
     },
-    /// It was not taken apart: the process stops, or a fault of ours.
+    /// Parsing did not finish, because of a shutdown or a bug.
     #[error("index file '{0}' was not read to its end")]
     Stopped(String),
 }
 
 impl IndexError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store { source, .. } => source.kind(),
@@ -151,20 +149,20 @@ impl TableIndex {
         &self.name
     }
 
-    /// Bytes of the file.
+    /// File size in bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Whether it was found to be damaged. It answers nothing from then on.
+    /// Whether it was found to be damaged. If so, all further lookups fail.
     pub fn is_damaged(&self) -> bool {
         self.damaged.load(Ordering::Relaxed)
     }
 
-    /// The index, from the cache if it is there; else its core is read, by one who wants it while the others wait, and taken apart on `pool`.
+    /// Returns the cached index, or reads its core and parses it on `pool`. Concurrent callers wait for a single load.
     ///
     /// # Errors
-    /// When the store does not give it, or it is damaged: the first time, the log says so.
+    /// When the read fails or the index is damaged. Damage is logged the first time.
     pub async fn open(self: &Arc<Self>, pool: &dyn CpuPool) -> Result<Arc<OpenIndex>, IndexError> {
         let kept = || self.shelf.open.get(&self.id);
         if let Some(open) = kept() {
@@ -189,7 +187,7 @@ impl TableIndex {
         Ok(open)
     }
 
-    /// Lets go of what is kept of it. Who has it open goes on with that.
+    /// Evicts the index from the caches. Open handles keep working.
     pub(crate) fn forget(&self) {
         self.shelf.open.remove(&self.id);
         self.shelf.streams.retain(|(id, _), _| *id != self.id);
@@ -222,7 +220,7 @@ impl TableIndex {
     /// The whole file, for merging it with others.
     ///
     /// # Errors
-    /// When the store does not give it.
+    /// When the read fails.
     pub async fn read_all(&self) -> Result<Bytes, IndexError> {
         self.read(0..self.size).await
     }
@@ -250,7 +248,7 @@ impl std::fmt::Debug for TableIndex {
     }
 }
 
-/// An index file with its core at hand.
+/// An index file with its core loaded.
 pub struct OpenIndex {
     of: Arc<TableIndex>,
     index: Index,
@@ -267,7 +265,7 @@ impl OpenIndex {
         &self.of
     }
 
-    /// Names of the objects that it covers; references give numbers to these.
+    /// Names of the covered objects. References are indexes into this list.
     pub fn objects(&self) -> &[String] {
         self.index.objects()
     }
@@ -277,7 +275,7 @@ impl OpenIndex {
         self.numbers.get(&object.path).copied()
     }
 
-    /// Whether it knows all streams of an object. Rows of one that it does not cover are found by the footer.
+    /// Whether the index has all streams of an object. Uncovered objects are searched through their footers.
     pub fn covers(&self, object: &DataObject) -> bool {
         self.numbers.contains_key(&object.path)
     }
@@ -287,7 +285,6 @@ impl OpenIndex {
         self.index.len()
     }
 
-    /// Whether there is no stream.
     pub fn is_empty(&self) -> bool {
         self.index.is_empty()
     }
@@ -297,7 +294,7 @@ impl OpenIndex {
         self.index.time_span()
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate heap usage.
     pub fn heap_bytes(&self) -> usize {
         let numbers: usize = self.numbers.keys().map(|name| name.len() + 48).sum();
         self.index.heap_bytes() + numbers

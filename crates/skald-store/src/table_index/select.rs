@@ -1,4 +1,4 @@
-//! Asking an open index.
+//! Queries on an open index.
 
 use super::{IndexError, OpenIndex};
 use bytes::Bytes;
@@ -8,12 +8,12 @@ use skald_model::seam::{CpuPool, Stopped, run_on_pool};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Most bytes of rows that are read at once, unless one block has more.
+/// Maximum row bytes per read, unless a single block is larger.
 const READ_MAX: u64 = 1 << 20;
-/// Bytes between two blocks that are read rather than asked for apart.
+/// Gaps up to this size between blocks are read through to save a request.
 const GAP_MAX: u64 = 64 << 10;
 
-/// Streams that a question selects, by number; their labels and references are not read yet.
+/// Numbers of the streams that a query selects. Their labels and references are not read yet.
 #[derive(Clone)]
 pub struct IndexSelection {
     of: Arc<OpenIndex>,
@@ -36,7 +36,7 @@ impl RowRead {
 }
 
 impl OpenIndex {
-    /// Streams for which all matchers hold and whose rows may reach into `range`. Evaluated on `pool`.
+    /// Selects the streams that satisfy all matchers and may have rows in `range`. Runs on `pool`.
     ///
     /// # Errors
     /// When a pattern cannot be evaluated, or the index is damaged.
@@ -62,7 +62,7 @@ impl OpenIndex {
         IndexSelection { of: self.clone(), selection: Arc::new(selection), reads }
     }
 
-    /// Names of the labels that any stream has, or any of a selection, ascending. Nothing is read.
+    /// Sorted label names of all streams, or of `selection`. Does no I/O.
     ///
     /// # Errors
     /// When the index is damaged.
@@ -71,7 +71,7 @@ impl OpenIndex {
         self.ask(pool, move || open.index.label_names(selection.as_deref())).await
     }
 
-    /// Values that any stream, or any of a selection, has for a label name; or that reading the rows of the selection is less work. Nothing is read.
+    /// Values of a label in all streams, or in `selection`. May instead report that reading the selection's rows is cheaper. Does no I/O.
     ///
     /// # Errors
     /// When the index is damaged.
@@ -107,7 +107,6 @@ impl IndexSelection {
         self.selection.len()
     }
 
-    /// Whether no stream is selected.
     pub fn is_empty(&self) -> bool {
         self.selection.is_empty()
     }
@@ -117,15 +116,15 @@ impl IndexSelection {
         self.reads.iter().map(RowRead::bytes).sum()
     }
 
-    /// What to read, one after the other, for the streams in the order of their labels. A caller that has enough, or has no room for more, stops.
+    /// The reads that yield the streams in label order. A caller may stop early, once it has enough or is out of room.
     pub fn reads(&self) -> &[RowRead] {
         &self.reads
     }
 
-    /// Labels and references of the streams that one of [`IndexSelection::reads`] has, decoded on `pool`.
+    /// Fetches one of [`IndexSelection::reads`] and decodes its streams' labels and references on `pool`.
     ///
     /// # Errors
-    /// When the store does not give the bytes, or they are damaged.
+    /// When the read fails or the data is damaged.
     pub async fn read(&self, read: &RowRead, pool: &dyn CpuPool) -> Result<Vec<IndexedStream>, IndexError> {
         let bytes = self.of.of.read(read.range.clone()).await?;
         self.of.of.shelf.metrics.row_bytes.inc_by(read.bytes());
@@ -143,7 +142,7 @@ fn decode(open: &OpenIndex, selection: &Selection, read: &RowRead, bytes: &Bytes
     Ok(streams)
 }
 
-/// Blocks that are close to each other, together.
+/// Coalesces nearby blocks into reads.
 fn joined(blocks: Vec<RowBlock>) -> Vec<RowRead> {
     let mut reads: Vec<RowRead> = Vec::new();
     for block in blocks {

@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tracing::debug;
 
-/// Largest cache that nobody asked for.
+/// Cap on the default cache size.
 const DEFAULT_SIZE_MAX: u64 = 50 << 30;
 
-/// Whole objects on the local disk. What was used least recently goes first; after a start that is what was written first.
+/// An LRU cache of whole objects on the local disk. After a restart, the oldest files are evicted first.
 pub(super) struct FileCache {
     files: LocalStore,
     disk: Arc<dyn Disk>,
@@ -27,16 +27,16 @@ pub(super) struct FileCache {
 #[derive(Default)]
 struct State {
     entries: HashMap<String, Entry>,
-    /// Names by when they were used.
+    /// Names in order of last use.
     order: BTreeMap<u64, String>,
     uses: u64,
-    /// Of all entries, also of those that are being written.
+    /// Total size, including entries still being written.
     bytes: u64,
 }
 
 struct Entry {
     size: u64,
-    /// Place in the order; `None` while it is being written.
+    /// Key in `order`; `None` while the entry is being written.
     used: Option<u64>,
 }
 
@@ -51,7 +51,7 @@ impl State {
         true
     }
 
-    /// An object that was written can be read from now on.
+    /// Marks a written object as readable.
     fn finish(&mut self, name: &str) {
         let next = self.uses;
         if let Some(entry) = self.entries.get_mut(name) {
@@ -68,7 +68,7 @@ impl State {
         true
     }
 
-    /// Takes out what was used least recently until `excess` bytes are freed.
+    /// Evicts least recently used entries until `excess` bytes are freed.
     fn give_way(&mut self, excess: u64) -> Vec<String> {
         let (mut gone, mut freed) = (Vec::new(), 0);
         while freed < excess {
@@ -82,7 +82,7 @@ impl State {
 }
 
 impl FileCache {
-    /// Takes over what an earlier process left, as far as it fits.
+    /// Adopts as many files from an earlier process as fit.
     pub(super) async fn open(
         files: LocalStore,
         disk: Arc<dyn Disk>,
@@ -111,7 +111,7 @@ impl FileCache {
         Ok(cache)
     }
 
-    /// `None` when the object is not here, or cannot be read any more.
+    /// `None` if the object is not cached or is no longer readable.
     pub(super) async fn get_ranges(&self, name: &str, ranges: &[Range<u64>]) -> Option<Vec<Bytes>> {
         if !self.state.lock().touch(name) {
             self.metrics.cache_misses.inc();
@@ -131,12 +131,12 @@ impl FileCache {
         }
     }
 
-    /// Whether an object is here, or on its way.
+    /// Whether an object is cached or being written.
     pub(super) fn knows(&self, name: &str) -> bool {
         self.state.lock().entries.contains_key(name)
     }
 
-    /// Keeps an object, if there is room for it. Others give way to it where the cache is full, and where the disk is.
+    /// Caches an object if it fits, evicting others if the cache or the disk is full.
     pub(super) async fn insert(&self, name: &str, bytes: Bytes) {
         let size = bytes.len() as u64;
         if size > self.limit || self.knows(name) {
@@ -150,7 +150,7 @@ impl FileCache {
             let mut state = self.state.lock();
             state.bytes += size;
             if let Some(other) = state.entries.insert(name.to_owned(), Entry { size, used: None }) {
-                // Another was quicker; its file is the same.
+                // Another task inserted the same object first.
                 state.bytes -= size;
                 state.entries.insert(name.to_owned(), other);
                 return;
@@ -186,7 +186,7 @@ impl FileCache {
         self.delete(&gone).await;
     }
 
-    /// Bytes that free space lacks, if `size` more are to be written.
+    /// Bytes to free on the disk before `size` more can be written.
     fn missing_space(&self, size: u64) -> u64 {
         let wanted = self.keep_free.saturating_add(size);
         self.disk.space(&self.dir).map_or(0, |space| wanted.saturating_sub(space.free))
@@ -194,7 +194,7 @@ impl FileCache {
 
     async fn delete(&self, names: &[String]) {
         for name in names {
-            // What stays is found at the next start.
+            // The next start picks up any leftover file.
             if let Err(error) = self.files.delete(name).await {
                 debug!(name, %error, "cannot remove a cached object");
             }

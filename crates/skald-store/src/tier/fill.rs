@@ -1,4 +1,4 @@
-//! When to fetch an object whole: rent or buy.
+//! Decides when to fetch a whole object into the cache (the rent-or-buy problem).
 
 use super::Tier;
 use crate::ObjectName;
@@ -10,16 +10,16 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
 
-/// Objects of which it is known how much was read.
+/// Maximum objects whose reads are tracked.
 const OBJECTS_MAX: usize = 64 * 1024;
-/// Objects that are being fetched or wait for it; others are thought of again when they are read again.
+/// Maximum running or queued fetches. Other objects are reconsidered on later reads.
 const FILLS_MAX: usize = 64;
-/// What a request counts beside its bytes: about the bytes that come in the time it takes. Of a small object an eighth of its size.
+/// Overhead charged per request: roughly the bytes that could be transferred during its latency. Capped at an eighth of the object's size.
 const REQUEST_COST: u64 = 256 * 1024;
-/// What a permit stands for.
+/// Bytes per semaphore permit.
 const UNIT: u64 = 64 * 1024;
 
-/// How much of which objects was read remotely.
+/// Tracks remote reads per object.
 pub(super) struct Reads {
     objects: Mutex<Cache<String, Read>>,
     filling: Mutex<HashSet<String>>,
@@ -30,7 +30,7 @@ pub(super) struct Reads {
 #[derive(Clone, Copy)]
 struct Read {
     size: u64,
-    /// Bytes read, and what the requests for them count.
+    /// Bytes read, plus request overhead.
     bytes: u64,
 }
 
@@ -53,7 +53,7 @@ impl Reads {
         }
     }
 
-    /// Counts what was read remotely. The object's size when it is time to fetch it; the caller then does so, and nobody else.
+    /// Records a remote read. Returns the object's size when it is time to fetch it whole, which this caller alone must then do.
     pub(super) fn note(&self, name: &str, bytes: u64, requests: u64) -> Option<u64> {
         let size = {
             let mut objects = self.objects.lock();
@@ -72,7 +72,7 @@ impl Reads {
 }
 
 impl Tier {
-    /// Fetches an object whole and keeps it once its size and its end prove to be those of a data object.
+    /// Fetches a whole data object and caches it if its size and tail are valid.
     pub(super) async fn fill(&self, name: String, size: u64) {
         if name.parse::<ObjectName>().is_ok() && !self.0.cache.knows(&name) {
             self.fetch(&name, size).await;

@@ -6,7 +6,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-/// Every metric of the tier. A cheap handle.
+/// Cheap to clone.
 #[derive(Clone)]
 pub struct TierMetrics {
     pub(super) queue_objects: Gauge,
@@ -36,7 +36,6 @@ struct Of {
 }
 
 impl TierMetrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = TierMetrics {
             queue_objects: Gauge::default(),
@@ -70,7 +69,7 @@ impl TierMetrics {
         metrics
     }
 
-    /// Counts what was read from a place.
+    /// Counts the bytes read from `place`.
     pub(super) fn served(&self, place: Place, read: Result<Vec<Bytes>, StoreError>) -> Result<Vec<Bytes>, StoreError> {
         let place = match place {
             Place::Queue => "queue",

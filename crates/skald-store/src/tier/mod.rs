@@ -1,11 +1,11 @@
-//! The local disk in front of a remote store: the queue of what is to be uploaded, and a cache of whole objects.
+//! The local disk in front of a remote store: an upload queue and a cache of whole objects.
 //!
-//! - **Queue**, `<data_dir>/objects`: what a flush publishes is durable here, and read from here until it stands in the remote store. It is the folder
-//!   in which objects lie without a remote store, so that a data directory which had none uploads itself.
+//! - **Queue**, `<data_dir>/objects`: flushed objects are durable here, and are read from here until uploaded. Local storage uses the same
+//!   folder, so existing objects are uploaded once a remote store is configured.
 //! - **Cache**, `<data_dir>/cache`: whole objects, as many as fit. May be emptied at any time.
 //!
-//! A read takes the queue, then the cache, then the remote store. An object of which as many bytes were read remotely as it has (each request counting some) is fetched whole: never
-//! more than twice the bytes that the best choice in hindsight would have read.
+//! Reads try the queue, then the cache, then the remote store. An object is fetched whole once its remote reads, plus an overhead per
+//! request, add up to its size. This transfers at most twice as much as the best choice in hindsight.
 
 mod cache;
 mod fill;
@@ -33,7 +33,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// A remote store with queue and cache before it. A cheap handle.
+/// A remote store with a queue and a cache in front. Cheap to clone.
 #[derive(Clone)]
 pub struct Tier(Arc<Inner>);
 
@@ -47,27 +47,29 @@ struct Inner {
     lists_queue_alone: bool,
 }
 
-/// Where a tier keeps its files, and how many.
+/// Folders and size limits of a tier.
 #[derive(Debug, Clone)]
 pub struct TierSettings {
     /// Folder of the queue.
     pub queue_dir: PathBuf,
     /// Folder of the cache.
     pub cache_dir: PathBuf,
-    /// Most bytes of the cache; `None` is a quarter of its disk, at most 50 GiB.
+    /// Cache size in bytes. `None` means a quarter of its disk, at most 50 GiB.
     pub cache_size: Option<u64>,
-    /// Free space below which pushes are refused. The cache gives way a quarter of it earlier.
+    /// Free space below which pushes are refused. The cache starts evicting at 1.25 times this value.
     pub free_space_floor: u64,
-    /// Most bytes of objects that are being fetched for the cache at a time; a larger object is not fetched whole.
+    /// Memory limit for concurrent cache fills, in bytes. Larger objects are never fetched whole.
     pub fill_memory: u64,
-    /// Whether only what waits here is listed: the objects in the remote store are those of many processes.
+    /// List only the queue, because the remote store holds the objects of many processes.
     pub lists_queue_alone: bool,
 }
 
 impl Tier {
-    /// Opens queue and cache; blocks a little on the disk. The remote store is not asked. The caller holds the lock on both folders.
+    /// Opens the queue and the cache. Blocks briefly on the disk and does not contact the remote store. The caller must hold the lock on
+    /// both folders.
     ///
-    /// Index files and manifests in the queue's folder are from a time without a remote store, tell of that folder, and are removed.
+    /// Deletes index files and manifests in the queue's folder. They date from before there was a remote store and describe only that
+    /// folder.
     ///
     /// # Errors
     /// When the disk fails.
@@ -84,12 +86,12 @@ impl Tier {
         Ok(Tier(Arc::new(Inner { queue, cache, remote, reads, seams, metrics, lists_queue_alone: settings.lists_queue_alone })))
     }
 
-    /// What waits to be uploaded, in order of names.
+    /// Objects waiting for upload, sorted by name.
     pub fn queued(&self) -> Vec<Queued> {
         self.0.queue.all()
     }
 
-    /// Brings the metrics of the queue up to date, and takes from the cache what keeps free space from its floor.
+    /// Updates the queue metrics and evicts from the cache to keep free space above its floor.
     pub async fn tend(&self) {
         self.0.queue.observe(self.0.seams.clock.now());
         self.0.cache.make_room(0).await;
@@ -103,27 +105,27 @@ impl Tier {
         self.0.queue.files()
     }
 
-    /// Completes when something came into the queue since the last call.
+    /// Completes once an object has been queued since the last call.
     pub(crate) async fn wait_for_queued(&self) {
         self.0.queue.wait().await;
     }
 
-    /// Puts bytes into the queue, though they are not those of a flush.
+    /// Queues an object that does not come from a flush.
     pub(crate) async fn requeue(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
         self.0.queue.put_if_absent(name, bytes, self.0.seams.clock.now()).await
     }
 
-    /// Keeps a whole object that is in the remote store. One that cannot be kept is not.
+    /// Caches an object that is in the remote store. Best effort.
     pub(crate) async fn keep(&self, name: &str, bytes: Bytes) {
         self.0.cache.insert(name, bytes).await;
     }
 
-    /// Says that the remote store may hold `name`, whatever its answer was: a removal takes it from there, too.
+    /// Records whether the remote store may hold `name` despite a failed upload, so that a delete removes it there too.
     pub(crate) fn note_unclear(&self, name: &str, unclear: bool) {
         self.0.queue.note_unclear(name, unclear);
     }
 
-    /// Takes an object out of the queue. What has its rows is live, in the remote store.
+    /// Removes an object from the queue once its rows are live in the remote store.
     pub(crate) async fn dequeue(&self, name: &str) -> Result<(), StoreError> {
         self.0.queue.let_go(name).await
     }
@@ -142,7 +144,7 @@ impl Tier {
         Some(inner.metrics.served(Place::Cache, Ok(cached)))
     }
 
-    /// Counts what was read remotely of an object, and fetches it whole when it is time to.
+    /// Records a remote read, and fetches the whole object once that pays off.
     fn note_remote_read(&self, name: &str, bytes: u64, requests: u64) {
         let Some(size) = self.0.reads.note(name, bytes, requests) else { return };
         let tier = self.clone();
@@ -191,10 +193,10 @@ impl ObjectStore for Tier {
         self.0.remote.folders(prefix).await
     }
 
-    /// Names of queue and remote store. A name in both is there once, as the remote store has it.
+    /// Lists the queue and the remote store. A name in both appears once, with the remote metadata.
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
-        // The queue first: what is uploaded in between is in both listings, and not in none.
+        // List the queue first, so that an object uploaded in between appears in both listings rather than neither.
         let mut queued = self.0.queue.list(prefix);
         if self.0.lists_queue_alone {
             return Ok(queued);
@@ -206,7 +208,8 @@ impl ObjectStore for Tier {
         Ok(all)
     }
 
-    /// Of a queued object the queue's file goes, and what an upload of unclear end may have left; else the object goes from cache and remote store.
+    /// Deletes a queued object from the queue, and from the remote store if an upload may have reached it. Deletes other objects from the
+    /// cache and the remote store.
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         let inner = &self.0;
         match inner.queue.unclear(name) {
@@ -243,7 +246,7 @@ impl ObjectStore for Tier {
     }
 }
 
-/// Whether an object goes to the queue first: all that ingesters flush does.
+/// Whether an object goes through the queue. True for everything that ingesters flush.
 fn is_queueable(name: &str) -> bool {
     name.parse::<ObjectName>().is_ok_and(|name| matches!(name.origin, Origin::Incoming { .. }))
 }

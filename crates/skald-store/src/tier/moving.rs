@@ -1,7 +1,7 @@
 //! Moving a store of local files into a bucket.
 //!
-//! The upload queue takes flushed objects alone. Merged objects, manifests, hash chains, delete requests, holds and rules have to arrive under their own
-//! names, and so do the flushed objects that they name.
+//! The upload queue handles only flushed objects. Merged objects, manifests, hash chains, delete requests, holds and rules must keep their
+//! names, and so must the flushed objects they refer to.
 
 use super::folder_of;
 use crate::hash_chain::FOLDER as CHAINS;
@@ -9,11 +9,11 @@ use crate::{ObjectMeta, ObjectStore, StoreError, TableFile};
 use std::collections::BTreeMap;
 use tracing::{error, info};
 
-/// Moves every table that a compactor has worked on, and every document, unless the bucket has its own version of it. Asks the bucket nothing where there
-/// are none.
+/// Moves every document and every table that a compactor has worked on, unless the bucket has its own version. Does not contact the bucket
+/// if there is nothing to move.
 ///
 /// # Errors
-/// When either store fails. Calling again goes on where this stopped.
+/// When either store fails. Calling again resumes the move.
 pub async fn move_local_store(local: &dyn ObjectStore, remote: &dyn ObjectStore) -> Result<(), StoreError> {
     let mut units: BTreeMap<String, Vec<ObjectMeta>> = BTreeMap::new();
     for file in local.list("").await? {
@@ -23,7 +23,7 @@ pub async fn move_local_store(local: &dyn ObjectStore, remote: &dyn ObjectStore)
     }
     units.retain(|_, files| files.iter().any(|file| is_versioned(&file.name)));
     for (unit, mut files) in units {
-        // What names other files arrives last, and leaves last.
+        // Files that refer to others are copied last and deleted last.
         files.sort_by_key(|file| is_versioned(&file.name));
         if has_own(local, remote, &files).await? {
             error!(folder = unit, "the bucket has its own version of this folder, so only flushed objects of the local one are uploaded");
@@ -43,7 +43,7 @@ pub async fn move_local_store(local: &dyn ObjectStore, remote: &dyn ObjectStore)
     Ok(())
 }
 
-/// What a file moves together with: its table, or the other versions of its document.
+/// The unit that a file moves with: its table, or all versions of its document.
 fn unit_of(name: &str) -> Option<String> {
     match name.parse::<TableFile>() {
         Ok(file) => Some(format!("{}/", file.table())),
@@ -55,7 +55,7 @@ fn is_versioned(name: &str) -> bool {
     name.starts_with('~') || matches!(name.parse(), Ok(TableFile::Manifest(_)))
 }
 
-/// Whether the newest manifest, chain or document in the bucket is none of `files`.
+/// Whether the bucket's newest manifest, chain or document is not among `files`.
 async fn has_own(local: &dyn ObjectStore, remote: &dyn ObjectStore, files: &[ObjectMeta]) -> Result<bool, StoreError> {
     let mut folders: Vec<&str> = files.iter().filter(|file| is_versioned(&file.name)).map(|file| folder_of(&file.name)).collect();
     folders.dedup();

@@ -9,16 +9,14 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::{info, warn};
 
-/// An object that waits to be uploaded.
+/// An object waiting for upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Queued {
-    /// What its name says.
     pub name: ObjectName,
-    /// Its name.
     pub path: String,
     /// Bytes.
     pub size: u64,
-    /// Since when it waits.
+    /// When it was queued.
     pub since: Timestamp,
 }
 
@@ -34,7 +32,7 @@ struct Waiting {
     name: ObjectName,
     size: u64,
     since: Timestamp,
-    /// An upload of it ended without an answer.
+    /// An upload ended with an unknown outcome.
     unclear: bool,
 }
 
@@ -75,7 +73,7 @@ impl Queue {
         let put = self.files.put_if_absent(name, bytes).await;
         match &put {
             Ok(()) => self.add(name, size, now),
-            // A put whose caller left may have gone on to its end.
+            // A cancelled put may have completed.
             Err(StoreError::AlreadyExists(_)) if !self.holds(name) => {
                 let found = self.files.list(folder_of(name)).await?.into_iter().find(|meta| meta.name == name);
                 found.into_iter().for_each(|meta| self.add(name, meta.size, meta.modified));
@@ -90,7 +88,7 @@ impl Queue {
         self.waiting.lock().contains_key(name)
     }
 
-    /// Of a queued object, whether an upload of it ended without an answer.
+    /// Whether an upload of this object ended with an unknown outcome. `None` if it is not queued.
     pub(super) fn unclear(&self, name: &str) -> Option<bool> {
         self.waiting.lock().get(name).map(|waiting| waiting.unclear)
     }
@@ -118,17 +116,17 @@ impl Queue {
         inside.map(|(name, waiting)| ObjectMeta { name: name.clone(), size: waiting.size, modified: waiting.since }).collect()
     }
 
-    /// Removes the object itself: nothing else has its rows, and nobody wants them.
+    /// Deletes an object whose rows are no longer wanted. There is no other copy.
     pub(super) async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        // The file first: where that fails, it is still known to be there.
+        // Delete the file first, so that it is still tracked if that fails.
         self.files.delete(name).await?;
         self.waiting.lock().remove(name);
         Ok(())
     }
 
-    /// Removes the object after its upload: from now on its name is that of the remote object.
+    /// Removes an uploaded object. Its name now refers to the remote object.
     pub(super) async fn let_go(&self, name: &str) -> Result<(), StoreError> {
-        // The name first: readers that come now find the remote object.
+        // Remove the name first, so that new readers go to the remote store.
         self.waiting.lock().remove(name);
         self.files.delete(name).await
     }
@@ -143,12 +141,12 @@ impl Queue {
     }
 }
 
-/// Time since an instant; none where it lies ahead.
+/// Time elapsed, or zero if `since` is in the future.
 pub(crate) fn age(since: Timestamp, now: Timestamp) -> Duration {
     Duration::from_nanos(u64::try_from(now.0.saturating_sub(since.0)).unwrap_or(0))
 }
 
-/// The folder of an object, with its last `/`.
+/// An object's folder, with the trailing `/`.
 pub(crate) fn folder_of(name: &str) -> &str {
     name.rfind('/').map_or("", |slash| &name[..=slash])
 }

@@ -153,7 +153,7 @@ fn a_reader_finds_an_object_while_it_leaves_the_queue() {
     let (tier, object) = (setup.open(), object(1));
     setup.put(&tier, &name(1), &object);
     setup.run(setup.remote.put(&name(1), object.bytes.clone())).expect("put");
-    // As it is between the look at the queue and the read.
+    // The file vanishes between the queue check and the read.
     setup.run(tier.queue_files().delete(&name(1))).expect("delete");
     assert_eq!(setup.read(&tier, &name(1), &object), object.bytes);
     setup.run(tier.dequeue(&name(1))).expect("dequeue");
@@ -257,7 +257,7 @@ fn a_removal_takes_the_name_from_where_it_is() {
     let setup = Setup::new();
     let (tier, object) = (setup.open(), object(1));
     let is_remote = |generation| setup.run(setup.remote.list("")).expect("list").iter().any(|meta| meta.name == name(generation));
-    // In the queue alone: the store need not be there.
+    // Only in the queue, so the store may be unreachable.
     setup.put(&tier, &name(1), &object);
     setup.remote.inject(Fault::Fail.on(Operation::Delete));
     setup.run(tier.delete(&name(1))).expect("nothing is asked of the store");

@@ -1,10 +1,10 @@
-//! What objects say of themselves, before the catalogue knows them.
+//! Reads footers of objects that are not in the catalogue yet.
 
 use crate::tier::folder_of;
 use crate::{ObjectStore, StoreError};
 use skald_block::{Footer, FormatError, Trailer};
 
-/// The footer of a stored object; `None` when it is not there, or damaged, so that nothing is known of its rows.
+/// The footer of a stored object, or `None` if the object is missing or damaged.
 pub(super) async fn stored_footer(store: &dyn ObjectStore, name: &str) -> Result<Option<Footer>, StoreError> {
     let listed = store.list(folder_of(name)).await?;
     let Some(meta) = listed.into_iter().find(|meta| meta.name == name) else { return Ok(None) };

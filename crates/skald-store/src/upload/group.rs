@@ -6,7 +6,7 @@ use skald_model::{DiskId, GenerationPart, Timestamp};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-/// Most objects that are joined at once: each holds a block in memory meanwhile.
+/// Maximum objects per join. Each keeps one block in memory.
 const MEMBERS_MAX: usize = 32;
 
 /// Objects that can be joined.
@@ -48,11 +48,11 @@ pub(super) struct Due<'a> {
     pub(super) now: Timestamp,
     /// Whether everything is due.
     pub(super) all: bool,
-    /// Objects that go by themselves.
+    /// Objects to upload without joining.
     pub(super) alone: &'a HashSet<String>,
 }
 
-/// The group of an incoming object, and which rows it has.
+/// The group of an incoming object, and its first and last generation part.
 pub(super) fn group_of(name: &ObjectName) -> Option<(GroupId, GenerationPart, GenerationPart)> {
     match name.origin {
         Origin::Incoming { disk, first, last, .. } => {
@@ -62,7 +62,7 @@ pub(super) fn group_of(name: &ObjectName) -> Option<(GroupId, GenerationPart, Ge
     }
 }
 
-/// The batches that are due, the oldest first. A group that holds the target size is cut at it; what is left over waits for more, or for its time.
+/// The due batches, oldest first. A group is split at the target size, and the remainder waits for more objects or for the maximum delay.
 pub(super) fn batches(queued: Vec<Queued>, due: &Due<'_>) -> Vec<Batch> {
     let mut groups: BTreeMap<GroupId, Vec<Queued>> = BTreeMap::new();
     for object in queued {
@@ -97,7 +97,7 @@ fn cut(id: GroupId, mut members: Vec<Queued>, due: &Due<'_>) -> Vec<Batch> {
     full
 }
 
-/// The name of the object that takes the place of some of a group: their own, where there is one alone.
+/// The name of the object that replaces `members`. A single member keeps its name.
 pub(super) fn joined_name(members: &[ObjectName]) -> Option<ObjectName> {
     let [first, rest @ ..] = members else { return None };
     if rest.is_empty() {
@@ -109,7 +109,7 @@ pub(super) fn joined_name(members: &[ObjectName]) -> Option<ObjectName> {
     let last = parts.iter().map(|(.., last)| *last).max()?;
     let origin = Origin::Incoming { disk: id.disk, first, last, attempt: 0 };
     let mut name = ObjectName { table: id.table, origin, class: id.class };
-    // Two objects of one part: their join has the name that one of them has.
+    // Joining two objects of the same part would reuse the name of one of them.
     while members.contains(&name) {
         name = name.next_attempt();
     }

@@ -1,4 +1,4 @@
-//! Several queued objects to one.
+//! Joins queued objects into one.
 
 use super::group::{Batch, group_of};
 use crate::joining::{Place, Source};
@@ -6,7 +6,7 @@ use crate::{LocalStore, ObjectName};
 use skald_block::ObjectInfo;
 use std::sync::Arc;
 
-/// What the joined object, which is to be called `name`, says of itself.
+/// Footer info for the joined object `name`.
 pub(super) fn info(batch: &Batch, name: &ObjectName) -> ObjectInfo {
     let (_, first, _) = group_of(name).expect("batches are made of incoming objects");
     ObjectInfo {
@@ -20,7 +20,7 @@ pub(super) fn info(batch: &Batch, name: &ObjectName) -> ObjectInfo {
     }
 }
 
-/// The members of a batch, where they are queued.
+/// A batch's queued files as join sources.
 pub(super) fn sources(batch: &Batch, files: &Arc<LocalStore>) -> Vec<Source> {
     let source = |path: &str, size| Source { name: path.to_owned(), size, place: Place::Disk(files.clone()) };
     batch.members.iter().map(|member| source(&member.path, member.size)).collect()

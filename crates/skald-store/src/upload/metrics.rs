@@ -3,7 +3,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-/// Every metric of the uploader. A cheap handle.
+/// Cheap to clone.
 #[derive(Clone)]
 pub struct UploadMetrics {
     pub(super) objects: Counter,
@@ -15,7 +15,6 @@ pub struct UploadMetrics {
 }
 
 impl UploadMetrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = UploadMetrics {
             objects: Counter::default(),

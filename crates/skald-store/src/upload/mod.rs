@@ -1,14 +1,15 @@
-//! From the queue on the local disk to the remote store.
+//! Uploads objects from the local queue to the remote store.
 //!
-//! Objects of one table, retention class and disk are a group. A group is due when it holds [`UploadSettings::target_size`] or its oldest object has waited
-//! [`UploadSettings::max_delay`]. Its objects are **joined** into one, which names them as replaced; that one is put, the catalogue swaps it for them in one
-//! step, and their files go once no query reads them. One object alone is put as it is, under its own name.
+//! Objects with the same table, retention class and disk form a group. A group is due when it reaches [`UploadSettings::target_size`] or
+//! its oldest object has waited for [`UploadSettings::max_delay`]. Its objects are **joined** into one that lists them as replaced. After
+//! the upload, the catalogue swaps it in atomically, and the source files are deleted once no query reads them. A single object is uploaded
+//! unchanged, under its own name.
 //!
-//! A put that failed may have been done. So the next attempt puts the same object: whatever was tried is tried again with the same members, until it
-//! is known to be there. "The name is taken" means that, if the digest of the rows is the same; else the next name is tried.
-//! A crash between any two steps leaves objects whose rows stand in the store as well; [`settle`] takes these out of the queue at the next start.
+//! A failed put may have taken effect, so retries use the same members until the object is known to be stored. A taken name counts as
+//! success if the row digests match; otherwise the next name is tried. A crash between steps can leave queued objects whose rows are
+//! already in the store. [`settle`] removes them from the queue at the next start.
 //!
-//! An object is not uploaded before the log of its generation is gone. So nothing is ever flushed under the name of an object that was joined.
+//! An object is uploaded only after its generation's WAL is deleted, so a flush never reuses the name of an object that was joined.
 
 mod footer;
 mod group;
@@ -44,29 +45,27 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::{debug, info, warn};
 
-/// Uploads at a time. Each holds an object of the target size in memory, or one queued object that is larger.
+/// Concurrent uploads. Each holds an object of the target size in memory, or one larger queued object.
 const UPLOADS_MAX: usize = 2;
-/// Time between looks at the queue.
+/// Interval between queue checks.
 const TICK: Duration = Duration::from_secs(10);
-/// How long a group whose upload failed is left alone: at first, and at most.
+/// Initial and maximum backoff for a group whose upload failed.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
-/// Names tried for an object whose first name another object has.
+/// Maximum names to try when an object's name is taken.
 const ATTEMPTS_MAX: u32 = 16;
 
 /// When to upload.
 #[derive(Debug, Clone)]
 pub struct UploadSettings {
-    /// Stored bytes of a group at which it is uploaded, and at which it is cut.
+    /// Stored size at which a group is split and uploaded.
     pub target_size: u64,
     /// Longest time that an object waits for others of its group.
     pub max_delay: Duration,
 }
 
-/// What an uploader is made of.
+/// Dependencies of an uploader.
 pub struct UploadParts {
-    /// Clock, pool and the like.
     pub seams: Seams,
-    /// When to upload.
     pub settings: UploadSettings,
     /// The queue, and the store behind it.
     pub tier: Tier,
@@ -74,29 +73,28 @@ pub struct UploadParts {
     pub catalog: Arc<Catalog>,
     /// Identity of this disk.
     pub disk_id: DiskId,
-    /// The oldest generation of this disk whose log is still there; `None` when there is none.
+    /// The oldest generation of this disk that still has a WAL, if any.
     pub oldest_in_log: Arc<dyn Fn() -> Option<Generation> + Send + Sync>,
-    /// Metrics, registered.
     pub metrics: UploadMetrics,
 }
 
-/// Uploads what is queued. A cheap handle of a task that runs as long as the process.
+/// Uploads queued objects. A cheap handle to a task that runs for the life of the process.
 #[derive(Clone)]
 pub struct Uploader(Arc<Inner>);
 
 struct Inner {
     parts: UploadParts,
     pauses: Mutex<HashMap<GroupId, Pause>>,
-    /// Objects that the store may have since their put began, and the paths of their members.
+    /// Objects whose put has started and may have reached the store, with the paths of their members.
     tried: Mutex<BTreeMap<ObjectName, Vec<String>>>,
-    /// Objects that could not be joined, since they are damaged: they are uploaded as they are.
+    /// Objects too damaged to join. They are uploaded unchanged.
     alone: Mutex<HashSet<String>>,
     asked: Mutex<Vec<oneshot::Sender<usize>>>,
     wake: Notify,
     started: AtomicBool,
 }
 
-/// How long a group is left alone.
+/// Backoff state of a group.
 struct Pause {
     until: Duration,
     next: Duration,
@@ -142,7 +140,7 @@ impl UploadError {
 }
 
 impl Uploader {
-    /// Joins the parts. Nothing is uploaded before [`Uploader::start`].
+    /// Nothing is uploaded before [`Uploader::start`].
     pub fn new(parts: UploadParts) -> Self {
         Uploader(Arc::new(Inner {
             parts,
@@ -155,14 +153,14 @@ impl Uploader {
         }))
     }
 
-    /// Starts the task: once what the log held is in memory again, so that it is known of what the log is still there.
+    /// Starts the task. Call after WAL replay, when it is known which generations still have a WAL.
     pub fn start(&self) {
         self.0.started.store(true, Ordering::Release);
         let task = self.clone();
         self.0.parts.seams.spawner.spawn("uploader", Box::pin(async move { task.0.run().await }));
     }
 
-    /// Tries at once to upload everything that is queued and whose log is gone. Gives how many objects are left.
+    /// Immediately tries to upload every queued object whose WAL is deleted. Returns the number of objects left.
     pub async fn flush_all(&self) -> usize {
         if !self.0.started.load(Ordering::Acquire) {
             return self.0.left();
@@ -175,7 +173,7 @@ impl Uploader {
 }
 
 impl Inner {
-    /// Objects that are still to be uploaded. Files of those that were joined stay for a while, for readers.
+    /// Number of objects still to upload. Excludes sources of joins, whose files are kept a while for readers.
     fn left(&self) -> usize {
         self.parts.tier.queued().iter().filter(|object| self.parts.catalog.is_live(&object.name)).count()
     }
@@ -186,7 +184,7 @@ impl Inner {
             self.pass(!asked.is_empty()).await;
             self.parts.tier.tend().await;
             let left = self.left();
-            // Who stopped waiting need not know.
+            // The caller may have stopped waiting.
             for asked in asked {
                 let _ = asked.send(left);
             }
@@ -211,7 +209,7 @@ impl Inner {
         let in_log = (self.parts.oldest_in_log)();
         let flushed = |object: &Queued| object.name.last_generation(self.parts.disk_id).zip(in_log).is_none_or(|(of, in_log)| of < in_log);
         let queued: Vec<Queued> = self.parts.tier.queued().into_iter().filter(flushed).collect();
-        // The queue may be long: it is looked through once, whatever there is to compare it with.
+        // The queue may be long, so index it once for all the lookups below.
         let by_path: HashMap<&str, &Queued> = queued.iter().map(|object| (object.path.as_str(), object)).collect();
         self.alone.lock().retain(|path| by_path.contains_key(path.as_str()));
         let mut pauses = self.pauses.lock();
@@ -230,18 +228,18 @@ impl Inner {
         tried.into_iter().chain(due).filter(|batch| !rests(&batch.id)).collect()
     }
 
-    /// What was tried, with those members that are still there, in the order of the first attempt: so the bytes are the same.
+    /// Rebuilds the attempted batches from their remaining members, in the original order so that the bytes are identical.
     fn tried_again(&self, queued: &HashMap<&str, &Queued>) -> Vec<Batch> {
         let mut tried = self.tried.lock();
         let of = |members: &[String]| members.iter().filter_map(|path| queued.get(path.as_str()).copied().cloned()).collect::<Vec<_>>();
-        // Nobody wants the rows of an object all of whose members are gone: they were removed.
+        // If all members are gone, their rows were removed and the joined object is unwanted.
         let gone = tried.extract_if(.., |_, members| of(members).is_empty());
         gone.for_each(|(name, _)| self.parts.catalog.discard(name));
         let batch = |(name, members): (&ObjectName, &Vec<String>)| Some(Batch { id: group_of(name)?.0, members: of(members) });
         tried.iter().filter_map(batch).collect()
     }
 
-    /// Uploads a batch; one that fails rests, and nothing else does.
+    /// Uploads a batch. On failure, only its group backs off.
     async fn attempt(&self, batch: Batch) {
         let started = self.parts.seams.clock.monotonic();
         let bytes = batch.bytes() as i64;
@@ -269,16 +267,16 @@ impl Inner {
     async fn upload(&self, batch: &Batch) -> Result<(), UploadError> {
         let UploadParts { tier, catalog, metrics, .. } = &self.parts;
         catalog.ensure_listed(&batch.id.table).await.map_err(UploadError::List)?;
-        // An earlier process may have removed the day, and left its queue. Only the manifest tells.
+        // An earlier process may have removed the day but left its objects queued. Only the manifest shows that.
         catalog.table(&batch.id.table).await;
-        // While these are held nothing of them is deleted.
+        // Holding these objects keeps their files from being deleted.
         let names: HashSet<&str> = batch.members.iter().map(|member| member.path.as_str()).collect();
         let objects = catalog.live_of(&batch.id.table, &names);
         let is_live = |member: &Queued| objects.iter().any(|object| object.path == member.path);
         let batch = Batch { id: batch.id.clone(), members: batch.members.iter().filter(|member| is_live(member)).cloned().collect() };
         let members: Vec<ObjectName> = batch.members.iter().map(|member| member.name.clone()).collect();
         let mut name = joined_name(&members);
-        // What the manifest absorbed is not live under its name: another object has to have another.
+        // A name that the manifest absorbs would not be live, so pick another.
         while let Some(taken) = name.as_ref().filter(|name| members.len() > 1 && catalog.is_absorbed(name)) {
             name = Some(taken.next_attempt());
         }
@@ -301,7 +299,8 @@ impl Inner {
         Ok(())
     }
 
-    /// What was tried of these objects under another name than `name` had members that are no longer live: its rows were removed, nobody wants it.
+    /// Discards earlier attempts to upload these objects under a name other than `name`. They included members whose rows have since been
+    /// removed.
     fn discard_others(&self, members: &HashSet<&str>, name: Option<&ObjectName>) {
         let is_other =
             |tried: &ObjectName, of: &mut Vec<String>| Some(tried) != name && of.iter().any(|path| members.contains(path.as_str()));
@@ -309,7 +308,7 @@ impl Inner {
         others.into_iter().for_each(|(name, _)| self.parts.catalog.discard(name));
     }
 
-    /// The bytes to be put, and the digest of their rows. The digest of a damaged object is not known.
+    /// Returns the bytes to upload and their row digest, which is `None` for a damaged object.
     async fn prepare(&self, batch: &Batch, name: &ObjectName) -> Result<(Bytes, Option<RowDigest>), UploadError> {
         let files = self.parts.tier.queue_files().clone();
         if let [member] = &batch.members[..] {
@@ -329,7 +328,7 @@ impl Inner {
         Ok((joined.bytes, Some(joined.summary.digest)))
     }
 
-    /// Puts an object that is to be called `name`; the name that it got.
+    /// Puts an object under `name` or a later attempt of it, and returns the name used.
     async fn put(&self, batch: &Batch, mut name: ObjectName, bytes: &Bytes, digest: Option<RowDigest>) -> Result<ObjectName, UploadError> {
         let tier = &self.parts.tier;
         for _ in 0..ATTEMPTS_MAX {
@@ -342,7 +341,7 @@ impl Inner {
                     if digest.is_some() && theirs.map(|footer| footer.summary.digest) == digest {
                         return Ok(name);
                     }
-                    // It is not ours, whatever happened before.
+                    // The stored object is not ours, whatever earlier attempts did.
                     tier.note_unclear(&path, false);
                     name = name.next_attempt();
                     while batch.members.iter().any(|member| member.name == name) {
@@ -360,7 +359,7 @@ impl Inner {
         Err(UploadError::NamesTaken(name.to_string()))
     }
 
-    /// From now on readers take the stored object.
+    /// Switches readers to the uploaded object.
     async fn swap(&self, objects: &[Arc<DataObject>], stored: ObjectName, size: u64) -> Result<(), UploadError> {
         if let [object] = objects
             && object.name == stored
@@ -369,7 +368,7 @@ impl Inner {
             return self.parts.tier.dequeue(&object.path).await.map_err(UploadError::Queue);
         }
         if !self.parts.catalog.replace(objects, stored.clone(), size) {
-            // Retention was faster: what it removed is not to come back.
+            // Retention removed a source in the meantime, and its rows must not come back.
             self.parts.catalog.discard(stored);
         }
         Ok(())

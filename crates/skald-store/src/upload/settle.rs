@@ -1,4 +1,4 @@
-//! What an earlier process left in the queue although its rows are stored.
+//! Cleans up objects that an earlier process left in the queue after uploading their rows.
 
 use super::footer::footer;
 use crate::catalog::covers;
@@ -9,25 +9,25 @@ use skald_block::RowDigest;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tracing::info;
 
-/// Tables that are listed at a time.
+/// Concurrent table listings.
 const LISTINGS_MAX: usize = 16;
 
-/// What was found out about the queue.
+/// Result of reconciling the queue with the store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Settled {
-    /// Objects whose rows were stored already; they left the queue.
+    /// Objects dequeued because their rows were already stored.
     pub stored: usize,
-    /// Objects whose name another stored object has; they got a name of their own.
+    /// Objects renamed because a different stored object has their name.
     pub renamed: usize,
     /// Objects that wait to be uploaded.
     pub waiting: usize,
 }
 
-/// Takes objects out of the queue whose rows stand in the remote store: under the same name with the same digest, or joined into another object, which
-/// names them as replaced. A catalogue that lists the remote store too would count their rows twice: it is to be opened later. One of the queue alone may be open,
-/// and is told of new names.
+/// Dequeues objects whose rows are already in the remote store, either under the same name and digest or in a joined object that lists them
+/// as replaced. A catalogue that also lists the remote store would count them twice, so open it afterwards. A catalogue of the queue alone
+/// may be `open` already, and is notified of renames.
 ///
-/// Each step can be cut short and done again.
+/// Every step is safe to interrupt and repeat.
 ///
 /// # Errors
 /// When the store or the disk fails.
@@ -58,7 +58,7 @@ pub async fn settle(tier: &Tier, open: Option<&Catalog>) -> Result<Settled, Stor
     Ok(settled)
 }
 
-/// Incoming objects that are stored, of the tables that are in the queue, with their sizes.
+/// Lists the stored incoming objects, with sizes, of every table in the queue.
 async fn list_tables(tier: &Tier, queued: &[Queued]) -> Result<BTreeMap<ObjectName, u64>, StoreError> {
     let folders: BTreeSet<String> = queued.iter().map(|object| format!("{}/incoming/", object.name.table)).collect();
     let listings = stream::iter(folders).map(|folder| async move { tier.remote().list(&folder).await });
@@ -67,7 +67,7 @@ async fn list_tables(tier: &Tier, queued: &[Queued]) -> Result<BTreeMap<ObjectNa
     Ok(named.filter(|(name, _)| matches!(name.origin, Origin::Incoming { .. })).collect())
 }
 
-/// Whether a stored object names it as replaced. What these replace is read once for all.
+/// Whether a stored object lists `object` as replaced. `replaced` caches these lists.
 async fn is_joined(
     tier: &Tier,
     object: &Queued,
@@ -88,7 +88,7 @@ async fn is_joined(
     Ok(false)
 }
 
-/// Decides whose rows a name has that is both queued and stored. Nothing when they are the same, else the new name of the queued object.
+/// Resolves a name that is both queued and stored. Returns `None` if the rows are the same, otherwise the queued object's new name.
 async fn settle_name(
     tier: &Tier,
     object: &Queued,

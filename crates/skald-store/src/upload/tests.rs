@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicU64;
 
 const DISK: DiskId = DiskId(7);
 
-/// What outlives a process.
+/// State that survives a restart.
 struct Setup {
     world: SimWorld,
     remote: Arc<FaultyStore>,
@@ -43,7 +43,7 @@ impl Setup {
         self.start_as(false)
     }
 
-    /// An ingester of a cluster opens its catalogue, of its queue alone, before it reaches the store.
+    /// A cluster ingester opens a queue-only catalogue before it reaches the store.
     fn start_as(&self, is_one_of_many: bool) -> Life {
         self.world.spawner.drop_tasks();
         let settings = TierSettings {
@@ -102,7 +102,7 @@ impl Setup {
         self.run(life.catalog.objects(&tenant(), TimeRange::ALL))
     }
 
-    /// Entries of all live objects, each as often as it is there.
+    /// Counts the entries of all live objects, including duplicates.
     fn rows(&self, life: &Life) -> u64 {
         let objects = self.live(life);
         let count = |object: &Arc<DataObject>| {

@@ -1,9 +1,9 @@
-//! A catalogue of what others write.
+//! A catalogue of tables that other processes write.
 
 use super::*;
 use crate::catalog::{ReadQueued, Told};
 
-/// A reader of the world's store, for which `queue` is what waits on the disks of ingesters.
+/// A reader of the world's store. `queue` stands in for the ingesters' upload queues.
 fn reader(world: &World, queue: &Arc<MemoryStore>) -> Catalog {
     let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
     let queue = queue.clone();
@@ -54,7 +54,7 @@ fn what_waits_on_an_ingester_is_read_from_it_and_then_from_the_store() {
     block_on(queue.put(&name.to_string(), encoded.bytes.clone())).expect("in memory");
     let open = |told: &Told| {
         let object = tables(&reader, told)[0].objects[0].clone();
-        // Past the cache.
+        // Bypass the cache.
         block_on(reader.streams_of(&object, &InlinePool)).map(|(footer, _)| (footer.info.generation, object.id()))
     };
     let waiting = open(&told(&[(name.clone(), size, false)], 7200)).expect("its ingester has it");
@@ -80,7 +80,7 @@ fn an_object_that_was_joined_and_listed_hides_what_an_ingester_told_of_before() 
         _ => unreachable!("both were flushed"),
     };
     let joined = ObjectName { origin: origin(&members[0], &members[2]), ..members[0].clone() };
-    // The second went by itself.
+    // The second object was uploaded separately.
     let replaces = vec![members[0].to_string(), members[2].to_string()];
     let info = ObjectInfo {
         tenant: tenant("t"),

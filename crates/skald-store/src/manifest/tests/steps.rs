@@ -6,8 +6,8 @@ use std::ops::Range;
 
 type Act = Box<dyn FnOnce(&MemoryStore) + Send>;
 
-/// A store that counts the steps of its user, and lets another one act before one of them. Each call is a step; a listing takes one for each name that
-/// it finds, as one of pages may.
+/// A store that counts its caller's steps and lets another actor run before a chosen one. Each call is a step. A listing takes one step per
+/// name, as a paged listing may.
 pub(super) struct Steps {
     inner: MemoryStore,
     state: Mutex<State>,
@@ -29,22 +29,22 @@ impl Steps {
         Steps { inner, state: Mutex::default() }
     }
 
-    /// What lies behind, without steps.
+    /// The inner store, whose calls are not counted.
     pub(super) fn inner(&self) -> &MemoryStore {
         &self.inner
     }
 
-    /// Has `act` done before this step, counted from 0.
+    /// Runs `act` before this step, counted from 0.
     pub(super) fn before(&self, step: usize, act: impl FnOnce(&MemoryStore) + Send + 'static) {
         self.state.lock().act = Some((step, Box::new(act)));
     }
 
-    /// Each put is done twice, and gives the answer of the second.
+    /// Runs each put twice and returns the second result.
     pub(super) fn put_twice(&self) {
         self.state.lock().puts_twice = true;
     }
 
-    /// Whether the other one acted.
+    /// Whether the other actor has run.
     pub(super) fn is_done(&self) -> bool {
         self.state.lock().act.is_none()
     }

@@ -58,7 +58,7 @@ fn unknown_fields_are_passed_over_unless_they_are_needed() {
     assert_eq!(parse(",\"deletes\":{\"a\":[1]}"), parse(""));
     let error = parse(",\"deletes\":{},\"needs\":[\"deletes\"]").expect_err("it is not known");
     assert_eq!((error.to_string().as_str(), error.kind()), ("it needs a later version, which knows 'deletes'", ErrorKind::NotImplemented));
-    // Also where a field that is known here has come to mean something else.
+    // Even if a known field has changed its type.
     assert_eq!(parse(",\"removed\":7,\"needs\":[\"removals\"]"), Err(ManifestError::Needs("removals".to_owned())));
 }
 
@@ -71,7 +71,7 @@ fn a_day_of_300_disks_takes_less_than_a_megabyte() {
         ObjectName { table: table(), origin, class: "default".into() }.to_string()
     };
     let mut absorbed: Vec<String> = (1..=300).flat_map(|disk| (0..144).map(move |object| name(disk, object))).collect();
-    // One that came late is no part of its neighbours.
+    // A late object must not be absorbed along with its neighbours.
     let late = absorbed.remove(70);
     let manifest = Manifest { content: content(&[], &absorbed), ..full() };
     let bytes = manifest.encode(&table()).expect("it is small");

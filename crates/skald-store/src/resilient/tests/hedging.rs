@@ -2,7 +2,7 @@ use super::*;
 
 const MILLI: Duration = Duration::from_millis(1);
 
-/// A store that reads 1 byte of "a" within 80 ms, and has done so often enough.
+/// A store with enough 80 ms reads of "a" to enable hedging.
 fn warm(settings: Settings) -> Rig {
     let rig = rig(settings);
     rig.put("a", b"x").unwrap();
@@ -44,7 +44,7 @@ fn the_first_may_still_win() {
 fn a_failure_of_one_waits_for_the_other() {
     for failing in [0, 1] {
         let rig = warm(Settings { attempts_max: 1, ..Settings::default() });
-        // The first takes 200 ms, the second 50 and therefore until 130.
+        // The first read takes 200 ms. The hedge either fails or takes 300 ms.
         let slow = |millis| Fault::Slow(millis * MILLI).on(Operation::Get).times(1);
         rig.faulty.inject(slow(200));
         rig.faulty.inject(if failing == 1 { Fault::Fail.on(Operation::Get).times(1) } else { slow(300) });

@@ -44,7 +44,7 @@ fn faults() -> impl Strategy<Value = Vec<(Fault, f64)>> {
     proptest::collection::vec((fault, 0.0..0.4), 0..4)
 }
 
-/// Makes the calls and checks each against what the store inside holds when it ends. Gives how many calls there were.
+/// Runs the calls, checking each result against the inner store. Returns the number of calls.
 fn play(rig: &Rig, steps: &[Step]) -> u64 {
     let mut calls = 0;
     for (number, step) in steps.iter().enumerate() {
@@ -102,7 +102,7 @@ proptest! {
             rig.faulty.inject(fault.always().with_probability(probability));
         }
         let calls = play(&rig, &steps);
-        // What an unclear put reads back are two more calls.
+        // Reading back an unclear put takes two more calls.
         let calls = calls * 3;
         let minutes = rig.world.clock.monotonic().as_secs_f64() / 60.0;
         let allowed = calls as f64 * 1.1 + 10.0 + 10.0 * minutes;

@@ -1,4 +1,4 @@
-//! Puts of which nobody heard whether they were done.
+//! Puts with an unknown outcome.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn rival_puts(rig: &Rig, bytes: &'static [u8]) -> Result<(), StoreError> {
     rig.memory.put_if_absent("a", Bytes::from_static(bytes)).now_or_never().unwrap()
 }
 
-/// What comes of our put when its first attempt goes wrong by `fault` and `meanwhile` happens before the second.
+/// Runs a put whose first attempt hits `fault`, and calls `meanwhile` before the second.
 fn put_with(bytes: Bytes, fault: Fault, meanwhile: impl FnOnce(&Rig)) -> (Result<(), StoreError>, Rig) {
     let rig = rig(stubborn());
     rig.faulty.inject(fault.on(Operation::PutIfAbsent).times(1));
@@ -116,7 +116,7 @@ fn every_interleaving_with_a_rival_and_late_attempts_tells_the_truth() {
     let (mut won, mut lost, mut cases) = (0, 0, 0);
     for first in faults {
         for second in faults {
-            // At which of the times that our put waits the rival comes, and the late attempts arrive. Never is one of them.
+            // Vary the wait of our put during which the rival and the late attempts arrive, including never.
             for rival_at in 0..6 {
                 for late_at in 0..6 {
                     cases += 1;
@@ -132,12 +132,12 @@ fn every_interleaving_with_a_rival_and_late_attempts_tells_the_truth() {
     assert!(won > cases / 4 && lost > cases / 4, "{won} won, {lost} lost");
 }
 
-/// Whether our put won. Checks that it did so if and only if the object is ours, now and after all that was late.
+/// Returns whether our put won. Checks that it won exactly if the object is ours, both now and after all late puts arrive.
 fn interleave(faults: [Option<Fault>; 2], rival_at: usize, late_at: usize) -> bool {
     let rig = rig(stubborn());
     for (attempt, fault) in faults.into_iter().enumerate() {
         let Some(fault) = fault else { continue };
-        // The first rule in line takes the call: that of the first attempt is spent by then, or spares it.
+        // The first matching rule fires. By then the first attempt's rule is used up or skips the call.
         let earlier = faults[..attempt].iter().flatten().count();
         rig.faulty.inject(fault.on(Operation::PutIfAbsent).after((attempt - earlier) as u32).times(1));
     }
