@@ -20,30 +20,30 @@ use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
 use tracing::{Span, error, info, info_span, warn};
 
-/// Bytes of records that one fsync covers at most, beside the one that passes the bound.
+/// Record bytes per fsync. The last record of a group may exceed the limit.
 const GROUP_BYTES_MAX: usize = 8 << 20;
-/// Pushes that one fsync covers at most.
+/// Maximum pushes per fsync.
 const GROUP_LEN_MAX: usize = 1024;
-/// How long to wait between attempts to begin a generation after one failed.
+/// Delay before retrying after a generation failed to open.
 const REOPEN_AFTER: Duration = Duration::from_secs(1);
-/// How long pushes are held back for the flusher to make room before they are refused.
+/// How long pushes wait for the flusher to free memory before they are refused.
 const ROOM_WAIT: Duration = Duration::from_secs(5);
-/// How often room is looked for meanwhile.
+/// Polling interval during that wait.
 const ROOM_LOOK: Duration = Duration::from_millis(50);
-/// How often idle streams are looked for.
+/// Interval between sweeps for idle streams.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 
 /// What the commit thread is told to do.
 pub(crate) enum Command {
     Push(PendingPush),
-    /// Seal what is open, then reply.
+    /// Seal the open generation, then reply.
     Seal {
         reason: &'static str,
         done: oneshot::Sender<()>,
     },
-    /// Look at ages, free space and idle streams.
+    /// Check ages, free space and idle streams.
     Tick,
-    /// Seal what is open, reply, and end.
+    /// Seal the open generation, reply, and exit.
     Stop {
         done: oneshot::Sender<()>,
     },
@@ -61,7 +61,7 @@ pub(crate) struct Committer {
     pub(crate) registry: StreamRegistry,
     pub(crate) writer: Option<GenerationWriter>,
     pub(crate) settings: Settings,
-    /// When a generation could not be begun last, and why.
+    /// Time and reason of the last failure to open a generation.
     pub(crate) closed: Option<(Duration, String)>,
     pub(crate) last_sweep: Duration,
     pub(crate) waited_for_room: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Committer {
 impl Committer {
     /// Serves `commands` until told to stop or all senders are gone.
     pub(crate) async fn run(mut self, mut commands: Receiver<Command>) {
-        // The first push is not to find out later than the first tick that there is no room.
+        // Check free space now, in case a push arrives before the first tick.
         self.shared.note_space(&self.settings);
         let mut group = Vec::new();
         while let Some(first) = commands.recv().await {
@@ -107,7 +107,7 @@ impl Committer {
             return;
         }
         if let Some(opened) = self.shared.open_memtable().and_then(|memtable| memtable.opened_at()) {
-            // In every record, so that replay knows it whichever are lost.
+            // Put the opening time in every record, so that replay finds it whichever records are lost.
             admitted.iter_mut().for_each(|(push, _)| skald_proto::put_opened(&mut push.record, opened));
         }
         let writer = self.writer.as_mut().expect("ready_to_write opened it");
@@ -145,8 +145,8 @@ impl Committer {
         self.shared.lent.add(joined.iter().filter(|chunk| Arc::strong_count(chunk) > 1));
     }
 
-    /// A write or fsync failed: nothing of the group is acknowledged, and what memory holds of this generation is flushed at once,
-    /// since its log may be on a disk that no longer keeps its word.
+    /// Handles a failed write or fsync. Fails the whole group and flushes the generation from memory immediately, because its WAL may no
+    /// longer be durable.
     fn fail(&mut self, group: Vec<(PendingPush, Vec<Refusal>)>, error: WalError) {
         self.metrics.wal_failures.inc();
         error!(error = %error, "write-ahead log failed, sealing the generation");
@@ -163,7 +163,7 @@ impl Committer {
         self.seal("wal_failed");
     }
 
-    /// Applies window and limits; replies at once to a push of which nothing is left.
+    /// Applies the out-of-order window and the limits. Replies immediately if the whole push is refused.
     fn admit(&mut self, mut push: PendingPush) -> Option<(PendingPush, Vec<Refusal>)> {
         let (limits, now) = (self.limits.limits(&push.tenant), self.clock.monotonic());
         let (mut refusals, mut changed) = (std::mem::take(&mut push.refusals), false);
@@ -193,7 +193,7 @@ impl Committer {
         Some((push, refusals))
     }
 
-    /// Sees to it that there is a generation to write to, or says why pushes cannot be taken.
+    /// Ensures that a generation is open, or returns why pushes must be refused.
     fn ready_to_write(&mut self) -> Result<(), String> {
         if let Some(why) = self.shared.full_disk() {
             return Err(why.to_string());
@@ -216,12 +216,13 @@ impl Committer {
         self.begin_generation(now)
     }
 
-    /// Holds pushes back for a while, for the flusher to make room. Those that come next were waiting all the while: without room they are refused at once.
+    /// Delays pushes while the flusher frees memory. After a timeout, the following pushes have already waited too, so they are refused
+    /// immediately until there is room.
     async fn wait_for_room(&mut self) {
         let until = self.clock.monotonic() + ROOM_WAIT;
         while !self.has_room() && !self.waited_for_room && self.shared.full_disk().is_none() {
             self.waited_for_room = self.clock.monotonic() >= until;
-            // Queries let go of what they hold without a word.
+            // Poll as well, because queries release memory without notifying us.
             select(pin!(self.shared.wait_for_flushed()), self.clock.sleep(ROOM_LOOK)).await;
         }
         self.waited_for_room &= !self.has_room();
@@ -300,7 +301,7 @@ impl Committer {
     }
 }
 
-/// Takes what waits behind `first`, up to the bounds of a group; the command that ended it, if it was no push.
+/// Collects `first` and the pushes queued after it, up to the group limits. Returns any other command that ended the group.
 fn collect_group(first: PendingPush, commands: &mut Receiver<Command>, group: &mut Vec<PendingPush>) -> Option<Command> {
     let mut bytes = first.record.len();
     group.push(first);
@@ -317,10 +318,10 @@ fn collect_group(first: PendingPush, commands: &mut Receiver<Command>, group: &m
     None
 }
 
-/// What all generations together take.
+/// Resource usage of all generations.
 struct Used {
     memory: u64,
-    /// What queries hold of what memtables had.
+    /// Bytes of former memtable chunks that queries still hold.
     lent: u64,
     wal: u64,
     sealed_len: usize,
@@ -343,11 +344,11 @@ fn seal_reason(memtable: &Memtable, age: Duration, used: &Used, settings: &Setti
     if used.sealed_len > 0 {
         return None;
     }
-    // Queries leave less for it; still, no objects of a few entries.
+    // Memory held by queries lowers the threshold, but a floor prevents tiny objects.
     if used.memory >= (settings.memory_budget.saturating_sub(used.lent) / 2).max(settings.memory_budget / 16) {
         return Some("memory");
     }
-    // The log repeats the labels in every record: of small pushes it takes many times what memory does.
+    // The WAL repeats the labels in every record, so small pushes take many times more space there than in memory.
     (used.wal >= settings.wal_bytes_max / 2).then_some("wal")
 }
 

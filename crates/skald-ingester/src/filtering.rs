@@ -1,4 +1,4 @@
-//! Leaves out the entries that the line filters of a query drop, before they are sent to a querier.
+//! Applies a query's line filters before entries are sent to a querier.
 
 use futures::stream::{self, BoxStream, StreamExt};
 use skald_logql::exec::{Batch, LineFilters, Selection};
@@ -7,7 +7,8 @@ use skald_model::seam::{CpuPool, run_on_pool};
 use skald_rpc::{SelectError, SelectedRows};
 use std::sync::Arc;
 
-/// Bytes of lines after which a job takes no further stream. Flushes share the pool, and a caller that has left starts no further job.
+/// Line bytes after which a job takes no more streams. Jobs are short because flushes share the pool, and so that a cancelled query stops
+/// early.
 const JOB_BYTES: usize = 2 << 20;
 
 pub(crate) fn filtered(
@@ -43,7 +44,7 @@ fn jobs(SelectedRows { disk, generation, streams }: SelectedRows) -> Vec<Selecte
 /// Whether anything is left of the stream.
 fn filter(stream: &mut StreamChunks, filters: &LineFilters) -> bool {
     stream.chunks.retain_mut(|chunk| {
-        // A chunk is shared with the memtable. Where most of it passes, a copy would cost more than it saves.
+        // Chunks are shared with the memtable. If most rows match, copying costs more than it saves.
         if let Selection::Rows(passed) = filters.select(&Batch::new(&stream.labels, chunk))
             && passed.len() <= chunk.len() / 2
         {

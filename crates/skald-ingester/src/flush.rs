@@ -1,4 +1,4 @@
-//! From sealed memtables to data objects.
+//! Flushes sealed memtables to data objects.
 
 use crate::memtable::Memtable;
 use crate::metrics::Metrics;
@@ -16,16 +16,16 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::{info, warn};
 
-/// Retention class of entries: all of a tenant's entries are kept equally long.
+/// The retention class of all flushed objects.
 const CLASS: &str = "default";
-/// Waiting times between attempts of a flush that fails.
+/// Initial and maximum backoff for a failed flush.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 /// Bytes of memtable that one part of a replayed generation holds.
 const PART_BYTES_MAX: u64 = 96 << 20;
 /// Sealed parts that replay leaves in memory before it waits for the flusher.
 const REPLAYED_PARTS_MAX: usize = 2;
 
-/// Objects of a memtable that are encoded at a time, and that are written at a time: a disk syncs many files in the time of one.
+/// How many of a memtable's objects are encoded, and written, concurrently. A disk syncs many files about as fast as one.
 const ENCODED_AT_ONCE: usize = 8;
 const WRITTEN_AT_ONCE: usize = 1024;
 
@@ -58,7 +58,7 @@ enum FlushError {
     Stopped,
 }
 
-/// Why rows could not be made a data object.
+/// Why rows could not be encoded as a data object.
 #[derive(Debug, thiserror::Error)]
 enum EncodeFailure {
     #[error("sort the rows")]
@@ -96,7 +96,7 @@ impl Flusher {
             match self.flush(&sealed).await {
                 Ok(()) => {
                     self.remove_wal(&sealed).await;
-                    // What is left of it then is held by readers.
+                    // Drop our reference first, so that anything still alive is held by readers.
                     drop(sealed);
                     self.shared.remove_oldest_sealed();
                     self.flushed.notify_waiters();
@@ -112,7 +112,7 @@ impl Flusher {
         }
     }
 
-    /// Writes every data object of a memtable. Doing it again after a crash writes the same objects, which then are there already.
+    /// Writes all data objects of a memtable. Idempotent: after a crash it produces the same objects and finds them already stored.
     async fn flush(&self, sealed: &SealedMemtable) -> Result<(), FlushError> {
         let started = self.seams.clock.monotonic();
         let memtable = &sealed.memtable;
@@ -146,7 +146,7 @@ impl Flusher {
         Ok(bytes)
     }
 
-    /// The rows are in data objects: a log that stays by mistake is replayed and flushed to the same objects at the next start.
+    /// Deletes a flushed generation's WAL. A failure is harmless: the next start replays it and flushes to the same objects.
     async fn remove_wal(&self, sealed: &SealedMemtable) {
         if !sealed.last_part {
             return;
@@ -185,7 +185,7 @@ impl Flusher {
     }
 }
 
-/// One tenant's rows of one day as a data object, and how many repeated entries were left out.
+/// Encodes one tenant's rows of one day. Also returns the number of duplicates dropped.
 fn encode(memtable: &Memtable, tenant: &TenantId, day: Day, disk: DiskId) -> Result<(EncodedObject, u64), EncodeFailure> {
     let at = memtable.at();
     let info = ObjectInfo {

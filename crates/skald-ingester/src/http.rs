@@ -7,7 +7,7 @@ use axum::routing::get;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
-/// What is to be done once everything is flushed.
+/// Callback to run once everything is flushed.
 pub type AfterFlush = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 impl Ingester {

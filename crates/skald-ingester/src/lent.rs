@@ -1,13 +1,13 @@
-//! Chunks that no memtable has any more, and queries may still hold.
+//! Tracks chunks that have left their memtable but may still be held by queries.
 //!
-//! A query takes shared chunks and copies nothing, so what it holds stays in memory when its memtable was flushed, or joined the chunk with others. Nobody
-//! tells when a query lets go: the chunks are looked through now and then, and count until that is seen.
+//! Queries share chunks instead of copying them, so a chunk can stay in memory after its memtable has flushed or merged it. There is no
+//! notification when a query drops one. It counts as used memory until a periodic scan finds it gone.
 
 use parking_lot::Mutex;
 use skald_model::Rows;
 use std::sync::{Arc, Weak};
 
-/// Chunks that are not worth a look of their own.
+/// Fewer chunks than this do not trigger a scan.
 const FEW: usize = 256;
 
 #[derive(Default)]
@@ -17,12 +17,12 @@ pub(crate) struct Lent(Mutex<Held>);
 struct Held {
     chunks: Vec<(Weak<Rows>, u64)>,
     bytes: u64,
-    /// Number of chunks from which on adding looks through them, so that what it costs for each stays the same.
+    /// Chunk count at which `add` scans again, chosen to keep the amortised cost constant.
     look_at: usize,
 }
 
 impl Lent {
-    /// Counts chunks from now on, as long as somebody holds them.
+    /// Counts these chunks for as long as they are referenced.
     pub(crate) fn add<'a>(&self, chunks: impl IntoIterator<Item = &'a Arc<Rows>>) {
         let mut held = self.0.lock();
         for chunk in chunks {
@@ -35,12 +35,12 @@ impl Lent {
         }
     }
 
-    /// Bytes that were held at the last look, and what came since.
+    /// Bytes held at the last scan, plus those added since.
     pub(crate) fn bytes(&self) -> u64 {
         self.0.lock().bytes
     }
 
-    /// Finds out what is still held.
+    /// Scans for chunks that have been released.
     pub(crate) fn look(&self) {
         self.0.lock().look();
     }

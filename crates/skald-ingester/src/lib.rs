@@ -1,16 +1,17 @@
-//! The ingester: keeps acknowledged entries durable and readable until they stand in data objects.
+//! The ingester keeps acknowledged entries durable and readable until they are in data objects.
 //!
-//! It owns the write-ahead log, the memtables of the generations that are not flushed, and what is known of each stream.
-//! It promises that a push is acknowledged only after its WAL record is fsynced, that acknowledged entries are in its `select`'s
-//! answer or in a data object at every instant, and that a crash at any point loses nothing acknowledged and repeats nothing.
+//! It owns the write-ahead log, the memtables of unflushed generations, and per-stream state. It guarantees that a push is acknowledged
+//! only after its WAL record is fsynced, that acknowledged entries are always either returned by `select` or in a data object, and that a
+//! crash at any point loses nothing acknowledged and duplicates nothing.
 //!
-//! Data moves in one direction: `service` encodes a push and queues it; the one commit thread (`commit`) decides the out-of-order window,
-//! writes a group of records with one fsync, appends the rows to the open memtable and only then replies; it also seals. Since one thread does
-//! all four, a sealed memtable holds exactly the rows of its WAL records: no push can be between the two. The flusher (`flush`) writes the data
-//! objects of sealed memtables, publishes them in the catalogue, removes the WAL directory, and lets go of the memtable last.
-//! `lent` counts what queries still hold of it.
-//! `tail` hands rows to those who follow streams, once they are durable and readable.
-//! `recovery` turns what the WAL holds at start into sealed memtables.
+//! Data moves in one direction:
+//! - `service` encodes a push and queues it.
+//! - The commit thread (`commit`) applies the out-of-order window, writes a group of records with one fsync, appends the rows to the open
+//!   memtable, and only then replies. The same thread seals, so a sealed memtable holds exactly the rows of its WAL records.
+//! - The flusher (`flush`) writes the data objects of sealed memtables, publishes them in the catalogue, deletes the WAL directory, and
+//!   drops the memtable last. `lent` counts the chunks that queries still hold.
+//! - `tail` passes rows to live tails once they are durable and readable.
+//! - `recovery` replays the WAL into sealed memtables at startup.
 
 mod commit;
 mod filtering;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Bytes that a stream costs in a memtable beside its rows and label text.
+/// Memory overhead per stream, excluding rows and label text.
 const STREAM_OVERHEAD: u64 = 200;
 /// Chunks below these sizes are joined with their neighbours.
 const SMALL_ROWS: usize = 2048;
@@ -62,15 +62,15 @@ impl Memtable {
         }
     }
 
-    /// An empty memtable for what replay finds of a generation.
+    /// An empty memtable for a replayed generation.
     ///
-    /// Data objects of that generation may hold more than the log still does (when a backup was taken while it was being removed), so it never
-    /// stands in for them; what both hold is found as duplicates.
+    /// The generation's data objects may hold more than its WAL, if a backup was taken while the WAL was being deleted. So this memtable
+    /// never replaces them in queries, and rows in both are deduplicated.
     pub fn recovered(at: GenerationPart, opened: Duration) -> Self {
         Memtable { recovered: true, ..Memtable::new(at, opened) }
     }
 
-    /// Whether the rows are those of a generation's data objects, so that these need not be read beside it.
+    /// Whether it has all rows of its generation's data objects, so that queries can skip those.
     pub fn covers_objects(&self) -> bool {
         !self.recovered
     }
@@ -85,17 +85,17 @@ impl Memtable {
         self.opened
     }
 
-    /// When the generation was opened, by the wall clock. Logs of older releases do not tell.
+    /// Wall clock time at which the generation was opened. WALs of older releases do not record it.
     pub fn opened_at(&self) -> Option<Timestamp> {
         self.opened_at.get().copied()
     }
 
-    /// Says when the generation was opened, unless that was said before.
+    /// Sets the opening time, unless it is already set.
     pub fn set_opened_at(&self, at: Timestamp) {
         self.opened_at.get_or_init(|| at);
     }
 
-    /// Bytes of memory held, about.
+    /// Approximate memory usage.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
@@ -109,12 +109,11 @@ impl Memtable {
         self.objects.load(Ordering::Relaxed)
     }
 
-    /// Whether nothing was appended.
     pub fn is_empty(&self) -> bool {
         self.rows() == 0
     }
 
-    /// Appends rows of one stream; they keep their order and follow what came before. Gives the chunks that it joined with others and no longer has.
+    /// Appends rows of one stream in order. Returns the chunks that were merged into larger ones and dropped from the memtable.
     pub fn append(&self, tenant: &TenantId, labels: &Labels, rows: Arc<Rows>) -> Vec<Arc<Rows>> {
         let Some((min, max)) = rows.time_span() else { return Vec::new() };
         let table = self.table(tenant);
@@ -215,9 +214,9 @@ impl Memtable {
     }
 }
 
-/// Joins the last chunks while they are small and the last but one is not much larger than the last:
-/// each row is copied a logarithmic number of times, and a stream fed line by line does not end up with a chunk a line.
-/// The chunks that are gone, and bytes of memory of those that came.
+/// Merges the last two chunks while both are small and the older is at most twice as long. Each row is copied a logarithmic number of
+/// times, and a stream pushed line by line does not end up with a chunk per line. Returns the replaced chunks and the heap size of the new
+/// ones.
 fn join_small(chunks: &mut Vec<Arc<Rows>>) -> (Vec<Arc<Rows>>, u64) {
     let (mut gone, mut new) = (Vec::new(), 0);
     while let [.., one, two] = &chunks[..] {

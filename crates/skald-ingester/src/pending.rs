@@ -14,26 +14,26 @@ use tracing::Span;
 pub(crate) struct PendingPush {
     pub(crate) tenant: TenantId,
     pub(crate) streams: Vec<PendingStream>,
-    /// What was refused of it before it was queued.
+    /// Entries refused before the push was queued.
     pub(crate) refusals: Vec<Refusal>,
     /// The WAL record of all of `streams`.
     pub(crate) record: Vec<u8>,
     pub(crate) reply: oneshot::Sender<Result<(), PushError>>,
     pub(crate) reservation: Reservation,
-    /// In which it waits.
+    /// The tracing span of the wait.
     pub(crate) span: Span,
 }
 
-/// Entries of one stream on their way.
+/// A pending push's entries for one stream.
 pub(crate) struct PendingStream {
     pub(crate) stream: StreamRows,
-    /// As limits count them.
+    /// Size as counted by limits.
     pub(crate) bytes: usize,
-    /// Those that its rows have in the push, where some were left out.
+    /// The rows' original indexes in the push, if some were dropped.
     pub(crate) numbers: Option<Vec<u32>>,
 }
 
-/// Bytes of a push that count as waiting until this is dropped.
+/// Counts a push's bytes as queued until dropped.
 pub(crate) struct Reservation {
     pub(crate) total: Arc<AtomicUsize>,
     pub(crate) gauge: Gauge,
@@ -54,7 +54,7 @@ pub(crate) fn encode_record(tenant: &TenantId, streams: &[PendingStream]) -> Vec
     skald_proto::encode_frame(tenant, &streams)
 }
 
-/// The streams of a batch, each with its size, and why entries are left out.
+/// Returns a batch's streams with their sizes, and refusals for the dropped entries.
 pub(crate) fn pending_streams(streams: Vec<StreamRows>) -> (Vec<PendingStream>, Vec<Refusal>) {
     let (mut pending, mut refusals) = (Vec::new(), Vec::new());
     for StreamRows { labels, mut rows } in streams {
@@ -70,7 +70,7 @@ pub(crate) fn pending_streams(streams: Vec<StreamRows>) -> (Vec<PendingStream>, 
     (pending, refusals)
 }
 
-/// Leaves out entries that no data object can hold: once in the log, one of them would keep its generation from ever being flushed.
+/// Drops entries too large for a data object. Once in the WAL, such an entry would block its generation's flush forever.
 fn without_oversized(labels: &Labels, rows: &Rows) -> Option<(Rows, Vec<u32>, Refusal)> {
     if rows.heap_bytes() <= ROW_BYTES_MAX {
         return None;

@@ -1,4 +1,4 @@
-//! From what the WAL holds at start to sealed memtables.
+//! Replays the WAL into sealed memtables at startup.
 
 use crate::flush::Flusher;
 use crate::memtable::Memtable;
@@ -28,7 +28,6 @@ pub enum RecoveryError {
 }
 
 impl RecoveryError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Wal(error) => error.kind(),
@@ -68,8 +67,8 @@ pub(crate) struct Replayer<'a> {
 }
 
 impl Replayer<'_> {
-    /// Replays `found` generation by generation into sealed memtables, waiting for the flusher whenever memory is used up. What it learned of the
-    /// streams comes with what it found.
+    /// Replays each generation in `found` into sealed memtables, waiting for the flusher when memory is full. Returns the rebuilt stream
+    /// registry and replay statistics.
     pub(crate) async fn run(&self, found: Vec<SealedGeneration>) -> Result<(StreamRegistry, Recovered), RecoveryError> {
         let mut recovered = Recovered { generations: found.len(), ..Recovered::default() };
         let mut registry = StreamRegistry::default();
@@ -85,7 +84,7 @@ impl Replayer<'_> {
         Ok((registry, recovered))
     }
 
-    /// Replays one generation, in several parts when it does not fit into the memory of one.
+    /// Replays one generation, splitting it into parts if it exceeds the part size.
     async fn replay(
         &self,
         generation: &SealedGeneration,
@@ -127,7 +126,7 @@ impl Replayer<'_> {
     }
 }
 
-/// Takes over the newest timestamp of each stream, so that the out-of-order window is where it was.
+/// Restores each stream's newest timestamp, and with it the out-of-order window.
 fn note_streams(memtable: &Memtable, registry: &mut StreamRegistry, now: Duration) {
     for tenant in memtable.tenants() {
         for stream in memtable.streams(&tenant) {
@@ -138,7 +137,7 @@ fn note_streams(memtable: &Memtable, registry: &mut StreamRegistry, now: Duratio
     }
 }
 
-/// Reads records into `memtable` until it holds `limit` bytes (`None`) or the log ends (how many records could not be decoded).
+/// Reads records into `memtable`. Returns `None` once it holds `limit` bytes, or the number of undecodable records at the end of the WAL.
 fn fill(memtable: &Memtable, replay: &mut Replay, limit: u64) -> Result<Option<u64>, RecoveryError> {
     let mut undecodable = 0;
     while memtable.bytes() < limit {

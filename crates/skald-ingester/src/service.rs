@@ -38,13 +38,12 @@ use tracing::{Span, instrument};
 
 /// Pushes that may wait for the commit thread.
 const QUEUE_LEN_MAX: usize = 4096;
-/// Time between looks for room in the queue of the commit thread.
+/// Polling interval while the commit thread's queue is full.
 const QUEUE_WAIT: Duration = Duration::from_millis(10);
-/// How often ages and free space are looked at.
+/// How often ages and free space are checked.
 const TICK: Duration = Duration::from_secs(1);
-/// What an ingester is made of.
+/// Dependencies of an ingester.
 pub struct Parts {
-    /// Clock, disk and the like.
     pub seams: Seams,
     pub config: Arc<Config>,
     pub limits: Arc<dyn TenantLimits>,
@@ -52,16 +51,16 @@ pub struct Parts {
     pub catalog: Arc<Catalog>,
     /// Identity of the data directory.
     pub disk_id: DiskId,
-    /// By what data objects name where they come from: the same, unless the ring knows the disk by another.
+    /// The disk id used in data object names. Equal to `disk_id` unless the ring knows the disk by another id.
     pub known_as: DiskId,
     pub metrics: Metrics,
-    /// Told why when the ingester cannot go on; the process should stop, so that the log is replayed.
+    /// Called with the reason for a fatal failure. The process should then stop, so that the WAL is replayed.
     pub on_failure: OnFailure,
-    /// Told why pushes are refused when the disk becomes too full, and nothing when that is over.
+    /// Called with the refusal message when the disk fills up, and with `None` when it has room again.
     pub on_full_disk: OnFullDisk,
 }
 
-/// Takes the reason of a failure that a part cannot recover from.
+/// Callback for an unrecoverable failure.
 pub type OnFailure = Arc<dyn Fn(&'static str) + Send + Sync>;
 
 /// One ingester. Cheap to clone.
@@ -82,7 +81,7 @@ struct Inner {
     queue_bytes: Arc<AtomicUsize>,
     queue_bytes_max: usize,
     state: Mutex<State>,
-    /// Until replay is through.
+    /// Held here until replay finishes.
     committer: Mutex<Option<(Committer, Receiver<Command>)>>,
     on_failure: OnFailure,
 }
@@ -95,7 +94,8 @@ enum State {
 }
 
 impl Ingester {
-    /// Opens the WAL and starts the commit thread and the flusher. Pushes and selects are refused until [`Ingester::recover`] is through.
+    /// Opens the WAL and starts the flusher. Pushes and selects are refused until [`Ingester::recover`] finishes and starts the commit
+    /// thread.
     ///
     /// # Errors
     /// When the WAL directory cannot be used.
@@ -145,7 +145,7 @@ impl Ingester {
         Ok((Ingester { inner: Arc::new(inner) }, found))
     }
 
-    /// Replays `found`, and then opens for pushes and selects. A record that cannot be read is left out, named in the log and counted.
+    /// Replays `found`, then accepts pushes and selects. Unreadable records are skipped, logged and counted.
     ///
     /// # Errors
     /// When a segment cannot be read from the disk at all.
@@ -156,7 +156,7 @@ impl Ingester {
         Ok(recovered)
     }
 
-    /// Starts the commit thread with what replay knows of the streams, and opens for pushes and selects.
+    /// Starts the commit thread with the replayed stream state, and accepts pushes and selects.
     fn start(&self, registry: StreamRegistry) {
         let Some((mut committer, inbox)) = self.inner.committer.lock().take() else { return };
         committer.registry = registry;
@@ -186,7 +186,7 @@ impl Ingester {
         self.inner.seams.spawner.spawn("ingester-tick", Box::pin(task));
     }
 
-    /// Seals what is open and waits until all that was sealed stands in data objects.
+    /// Seals the open generation and waits until all sealed ones are flushed.
     pub async fn flush(&self, reason: &'static str) {
         let (done, wait) = oneshot::channel();
         if self.queue(Command::Seal { reason, done }).await {
@@ -195,7 +195,7 @@ impl Ingester {
         self.inner.flusher.wait_until_empty().await;
     }
 
-    /// Takes no more pushes, seals, and flushes; what is not flushed when the caller stops waiting stays in the WAL.
+    /// Stops accepting pushes, seals and flushes. If the caller gives up waiting, unflushed data stays in the WAL.
     pub async fn stop(&self) {
         let before = std::mem::replace(&mut *self.inner.state.lock(), State::Stopping);
         if before == State::Replaying {
@@ -209,13 +209,13 @@ impl Ingester {
         self.inner.flusher.wait_until_empty().await;
     }
 
-    /// The oldest generation whose log is still there and that is, or is about to be, flushed from memory; `None` when all is flushed. Only tells once
-    /// [`Ingester::recover`] is through.
+    /// The oldest generation that still has a WAL and a memtable, or `None` if everything is flushed. Valid only after
+    /// [`Ingester::recover`] has finished.
     pub fn oldest_in_log(&self) -> Option<Generation> {
         self.inner.shared.memtables().first().map(|memtable| memtable.at().generation)
     }
 
-    /// Queues a command behind the pushes that wait; false when the commit thread has ended.
+    /// Queues a command after the waiting pushes. Returns `false` if the commit thread has exited.
     async fn queue(&self, mut command: Command) -> bool {
         loop {
             match self.inner.commands.try_send(command) {
@@ -286,7 +286,7 @@ impl skald_rpc::Ingester for Ingester {
         if *self.inner.state.lock() == State::Replaying {
             return Err(SelectError::Unavailable("Ingester not ready: replaying the write-ahead log".to_owned()));
         }
-        // Memory first: what is flushed in between is in both, and told apart by its generation.
+        // Read memory first. Rows flushed in between then appear in both places, and their generation identifies the copy.
         let (memtables, tenant) = (self.inner.shared.memtables(), tenant.clone());
         let generations = memtables.iter().filter(|memtable| memtable.covers_objects()).map(|memtable| memtable.at()).collect();
         let SelectRequest { selectors, line_filters, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
@@ -347,7 +347,7 @@ impl skald_rpc::Ingester for Ingester {
     }
 }
 
-/// Raises the alarm when the commit thread ends by a panic: without it every push would be refused for as long as the process runs.
+/// Reports a panic of the commit thread. Otherwise the process would keep running and refuse every push.
 struct PanicAlarm(OnFailure);
 
 impl Drop for PanicAlarm {
@@ -369,7 +369,7 @@ mod tests {
     use skald_testkit::SimWorld;
     use std::sync::atomic::AtomicU64;
 
-    /// A pool that never gets to its jobs.
+    /// A pool that never runs its jobs.
     #[derive(Default)]
     struct Busy(Mutex<Vec<Job>>);
 

@@ -2,7 +2,7 @@ use skald_config::Config;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Data objects that one generation may become: tenants times UTC days.
+/// Maximum data objects per generation: tenants times UTC days.
 const OBJECTS_MAX: u64 = 4096;
 
 /// When to seal, and when to refuse.

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 use tracing::{info, warn};
 
-/// Takes the reason why pushes are refused, and nothing when they are not.
+/// Called with the reason when pushes start being refused, and with `None` when that ends.
 pub type OnFullDisk = Arc<dyn Fn(Option<&str>) + Send + Sync>;
 
 pub(crate) struct Shared {
@@ -39,7 +39,7 @@ struct Memtables {
 #[derive(Clone)]
 pub(crate) struct SealedMemtable {
     pub(crate) memtable: Arc<Memtable>,
-    /// Whether the generation's WAL may go once this is flushed.
+    /// Whether the generation's WAL can be deleted once this is flushed.
     pub(crate) last_part: bool,
 }
 
@@ -72,9 +72,9 @@ impl Shared {
         self.memtables.write().open = Some(memtable);
     }
 
-    /// Seals what is open; its number of rows.
+    /// Seals the open memtable and returns its row count.
     pub(crate) fn seal(&self) -> u64 {
-        // One lock for both: a reader in between would see the rows nowhere.
+        // Move it under one lock, or a reader in between would miss its rows.
         let mut memtables = self.memtables.write();
         let Some(memtable) = memtables.open.take() else { return 0 };
         let rows = memtable.rows();
@@ -97,7 +97,7 @@ impl Shared {
         self.memtables.read().sealed.first().cloned()
     }
 
-    /// Lets go of the oldest sealed memtable. What readers hold of it counts until they let go of it, too.
+    /// Drops the oldest sealed memtable. Chunks that readers still hold count as used memory until they are released.
     pub(crate) fn remove_oldest_sealed(&self) {
         let mut memtables = self.memtables.write();
         let gone = memtables.sealed.remove(0);
@@ -111,7 +111,7 @@ impl Shared {
         self.flushed.notify_one();
     }
 
-    /// Waits until a memtable was flushed. Only the commit thread does.
+    /// Waits until a memtable is flushed. Only the commit thread calls this.
     pub(crate) async fn wait_for_flushed(&self) {
         self.flushed.notified().await;
     }
@@ -131,7 +131,7 @@ impl Shared {
         open + self.sealed_bytes.load(Ordering::Relaxed)
     }
 
-    /// Bytes that memtables hold, and queries of what memtables had.
+    /// Bytes in memtables, plus former memtable chunks held by queries.
     pub(crate) fn memory_bytes(&self) -> u64 {
         self.memtable_bytes() + self.lent.bytes()
     }
@@ -146,7 +146,8 @@ impl Shared {
         self.full_disk.lock().clone()
     }
 
-    /// Looks at free space, and tells when it falls below the floor, and when it is above it again by a sixteenth: flushing alone frees a little.
+    /// Checks free space. Reports when it falls below the floor, and when it is 1/16 above it again. The margin is needed because flushing
+    /// alone frees a little.
     pub(crate) fn note_space(&self, settings: &Settings) {
         let free = settings.written_dirs.iter().filter_map(|dir| Some((self.disk.space(dir).ok()?.free, dir)));
         let Some((free, dir)) = free.min() else { return };

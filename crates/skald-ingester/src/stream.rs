@@ -1,4 +1,4 @@
-//! What is known of each stream between pushes: its newest timestamp, its rate, whether it counts as active. Pure.
+//! Per-stream state between pushes: newest timestamp, rate and activity. Pure.
 
 use rustc_hash::FxHashMap;
 use skald_config::Limits;
@@ -16,7 +16,7 @@ const LISTED_MAX: usize = 10;
 
 /// All streams of all tenants. Owned by the one writer, so it needs no lock.
 ///
-/// A stream is known by a wide hash of its labels, without them: a million idle streams take less than 100 MB here.
+/// Streams are keyed by a wide hash and their labels are not stored, so a million idle streams take less than 100 MB.
 #[derive(Default)]
 pub struct StreamRegistry {
     tenants: FxHashMap<TenantId, TenantStreams>,
@@ -48,7 +48,7 @@ struct StreamState {
     active: bool,
 }
 
-/// Milliseconds of the monotonic clock, modulo 2^32: good for spans of less than 49 days. Streams are forgotten after one.
+/// Monotonic milliseconds modulo 2^32, valid for spans under 49 days. Streams are forgotten after one day.
 #[derive(Clone, Copy)]
 struct Moment(u32);
 
@@ -64,9 +64,9 @@ impl Moment {
 
 /// Which rows of a stream may be appended.
 pub struct Admission {
-    /// The rows that may, by number; `None` means all of them.
+    /// Indexes of the admitted rows; `None` means all.
     pub keep: Option<Vec<u32>>,
-    /// Why the others may not.
+    /// Why the others were refused.
     pub refusals: Vec<Refusal>,
 }
 
@@ -123,7 +123,7 @@ impl StreamRegistry {
         self.tenants.retain(|_, streams| !streams.streams.is_empty());
     }
 
-    /// Streams known, and of those the active ones.
+    /// Returns the numbers of known and of active streams.
     pub fn counts(&self) -> (usize, usize) {
         self.tenants.values().fold((0, 0), |(known, active), tenant| (known + tenant.streams.len(), active + tenant.active))
     }
@@ -194,7 +194,7 @@ impl StreamState {
         self.newest.minus(limits.out_of_order_time_window)
     }
 
-    /// Refuses what lies too far behind the newest durable entry.
+    /// Refuses entries too far behind the newest durable one.
     fn window(&self, tenant: &TenantId, labels: &Labels, rows: &Rows, limits: &Limits) -> Admission {
         let oldest = self.oldest_accepted(limits);
         let (keep, late): (Vec<u32>, Vec<u32>) = all(rows).into_iter().partition(|row| rows.timestamps()[*row as usize] >= oldest.0);

@@ -1,4 +1,4 @@
-//! Who follows which streams, and what waits for each of them.
+//! Live tail subscriptions and their queues.
 
 use crate::metrics::Metrics;
 use futures::stream::{self, StreamExt};
@@ -10,15 +10,15 @@ use skald_rpc::{TailBatch, TailStream};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// Entries that wait for one reader at most, beside a push that alone has more.
+/// Maximum queued entries per reader. A single larger push is still accepted.
 const QUEUED_ENTRIES_MAX: usize = 32 << 10;
-/// Bytes of memory that wait for one reader at most, beside a push that alone has more.
+/// Maximum queued bytes per reader. A single larger push is still accepted.
 const QUEUED_BYTES_MAX: usize = 8 << 20;
 
 /// The readers of all tenants.
 ///
-/// The commit thread publishes; it takes a lock that only the coming and going of readers holds otherwise, and a lock of each reader that wants the
-/// stream. What a reader has no room for is counted and left out.
+/// To publish, the commit thread takes the lock on the reader list, otherwise held only to add or remove readers, and the lock of each
+/// matching reader. Rows that do not fit a reader's queue are dropped and counted.
 pub(crate) struct Tails {
     readers: RwLock<Readers>,
     metrics: Metrics,
@@ -50,9 +50,9 @@ impl Tails {
         Tails { readers: RwLock::default(), metrics }
     }
 
-    /// Hands durable rows, which stand in the memtable already, to those who want them.
+    /// Passes rows to matching readers. The rows must already be durable and in the memtable.
     ///
-    /// In that order: who subscribes too late for these rows finds them in the memtable afterwards.
+    /// That way, a reader that subscribes too late for them finds them in the memtable.
     pub(crate) fn publish<'a>(&self, tenant: &TenantId, streams: impl Iterator<Item = &'a StreamRows> + Clone) {
         let readers = self.readers.read();
         for reader in readers.by_tenant.get(tenant).into_iter().flatten() {
@@ -62,7 +62,7 @@ impl Tails {
         }
     }
 
-    /// Follows what is published from now on; nothing when the ingester stops.
+    /// Subscribes to rows published from now on. Returns `None` if the ingester is stopping.
     pub(crate) fn subscribe(self: &Arc<Self>, tenant: &TenantId, selector: Selector) -> Option<TailStream> {
         let reader = Arc::new(Reader { selector, queue: Mutex::default(), changed: Notify::new(), metrics: self.metrics.clone() });
         {
@@ -78,7 +78,7 @@ impl Tails {
         Some(stream::unfold(subscription, next).boxed())
     }
 
-    /// Ends all streams once what waits is read, and takes no more readers.
+    /// Rejects new readers and ends each stream once its queue is drained.
     pub(crate) fn close(&self) {
         let mut readers = self.readers.write();
         readers.closed = true;
@@ -107,7 +107,7 @@ impl Reader {
         self.changed.notify_one();
     }
 
-    /// Everything that waits, as soon as something does; nothing once closed.
+    /// Waits for queued rows and returns all of them, or `None` once closed.
     async fn next(&self) -> Option<TailBatch> {
         loop {
             {
@@ -130,7 +130,7 @@ impl Reader {
     }
 }
 
-/// A reader for as long as somebody reads.
+/// Keeps a reader registered until dropped.
 struct Subscription {
     tails: Arc<Tails>,
     tenant: TenantId,
@@ -148,7 +148,7 @@ impl Drop for Subscription {
         }
         drop(readers);
         self.tails.metrics.tail_readers.dec();
-        // Nobody offers to a reader that is not in the list.
+        // The reader is no longer in the list, so nothing more can be queued.
         self.reader.take(&mut self.reader.queue.lock());
     }
 }

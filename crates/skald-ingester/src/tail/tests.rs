@@ -24,7 +24,7 @@ fn subscribe(tails: &Arc<Tails>, of: &str, app: &'static str) -> TailStream {
     tails.subscribe(&tenant(of), wants(app)).expect("it is open")
 }
 
-/// What waits; `None` when nothing does.
+/// The queued batch, if any.
 fn waiting(stream: &mut TailStream) -> Option<TailBatch> {
     stream.next().now_or_never().map(|item| item.expect("it has not ended").expect("no error"))
 }
