@@ -1,4 +1,4 @@
-//! From the index before and the footers of the objects that came since to the next index.
+//! Builds a table's next index from the previous one and the footers of newer objects.
 
 use bytes::Bytes;
 use skald_block::{Footer, StreamTable};
@@ -10,7 +10,7 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Bytes of footers that are held at once, unless one has more.
+/// Maximum footer bytes held at once, unless a single footer is larger.
 const FOOTERS_MAX: usize = 64 << 20;
 
 /// A new index.
@@ -19,22 +19,22 @@ pub struct Built {
     pub bytes: Bytes,
     /// Streams in it.
     pub streams: usize,
-    /// Live objects that it covers, and those that it would cover could they be read.
+    /// The live objects that it covers, plus the unreadable ones.
     pub considered: Vec<Arc<DataObject>>,
-    /// Names of those that could not, and why. They stay live, and are found by their footers or missed with a warning.
+    /// Unreadable objects and their errors. They stay live; queries try their footers and warn if that fails.
     pub unreadable: Vec<(String, ReadError)>,
 }
 
 /// Why an index was not built.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
-    /// The index before was not read.
+    /// The previous index could not be read.
     #[error("read the index before")]
     Before(#[source] IndexError),
-    /// The store did not give a footer.
+    /// A footer could not be read.
     #[error("read a footer")]
     Footer(#[source] ReadError),
-    /// What was read does not make an index.
+    /// The inputs could not be merged into an index.
     #[error("merge the streams of table '{table}'")]
     Merge {
         table: TableId,
@@ -48,13 +48,12 @@ pub enum BuildError {
         #[source]
         source: FormatError,
     },
-    /// The process stops, or a fault of ours.
+    /// A shutdown or a bug interrupted the merge.
     #[error("the streams of table '{0}' were not merged to their end")]
     Stopped(TableId),
 }
 
 impl BuildError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Before(source) => source.kind(),
@@ -73,19 +72,19 @@ struct Streams {
     table: StreamTable,
 }
 
-/// Builds the index of all stored objects of `table`. What the index before says of those that are still live is taken over, unless it is damaged; the
-/// footers of the others are read, some at a time.
+/// Builds the index of all stored objects of `table`. Reuses the previous index for objects that are still live, unless it is damaged, and
+/// reads the other objects' footers in batches.
 ///
-/// Memory: the index before, the new one, and 64 MiB of footers.
+/// Memory use: the previous index, the new one, and 64 MiB of footers.
 ///
 /// # Errors
-/// See [`BuildError`]. A damaged object is none.
+/// See [`BuildError`]. A damaged object is not an error.
 pub async fn build_index(catalog: &Catalog, table: &Table, pool: &dyn CpuPool) -> Result<Built, BuildError> {
     let stored = table.objects.iter().filter(|object| catalog.is_stored(object)).cloned().collect();
     build_index_of(catalog, table, stored, pool).await
 }
 
-/// As [`build_index`], of these objects.
+/// Like [`build_index`], for the given objects.
 pub(crate) async fn build_index_of(
     catalog: &Catalog,
     table: &Table,
@@ -95,7 +94,7 @@ pub(crate) async fn build_index_of(
     let (before, covered) = index_before(table, pool).await?;
     if before.is_some() {
         match build(catalog, &table.id, objects.clone(), before, covered, pool).await {
-            // Damage among the rows shows when they are merged. The footers say it all again.
+            // Damaged index rows only show up during the merge. Rebuild from the footers instead.
             Err(error) if error.kind() == ErrorKind::Corrupt => {}
             built => return built,
         }
@@ -145,12 +144,12 @@ async fn build(
     Ok(Built { bytes, streams, considered, unreadable })
 }
 
-/// Whether reading the object again gives nothing else.
+/// Whether the error is permanent.
 pub(crate) fn is_lasting(error: &ReadError) -> bool {
     matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::NotFound | ErrorKind::InvalidInput | ErrorKind::NotImplemented)
 }
 
-/// The index that the table has and the names of the objects that it covers; nothing if there is none or it is damaged.
+/// The table's current index and the names of the objects it covers. Empty if it is missing or damaged.
 async fn index_before(table: &Table, pool: &dyn CpuPool) -> Result<(Option<Bytes>, HashSet<String>), BuildError> {
     let nothing = || Ok((None, HashSet::new()));
     let Some(index) = &table.index else { return nothing() };
@@ -161,7 +160,7 @@ async fn index_before(table: &Table, pool: &dyn CpuPool) -> Result<(Option<Bytes
     match read {
         Ok((open, bytes)) => Ok((Some(bytes), open.objects().iter().cloned().collect())),
         Err(error) if error.kind() == ErrorKind::Unavailable => Err(BuildError::Before(error)),
-        // The footers say it all again.
+        // Rebuild from the footers instead.
         Err(_) => nothing(),
     }
 }
@@ -192,11 +191,11 @@ pub(crate) fn open(table: &TableId, bytes: &Bytes) -> Result<Index, BuildError> 
     let layout = Layout::parse(&bytes[bytes.len().saturating_sub(Layout::TAIL_LEN)..], bytes.len() as u64).map_err(reopen)?;
     let core = layout.core();
     let core = bytes.get(core.start as usize..core.end as usize).unwrap_or_default();
-    // A copy: what is opened is taken over, and the rows are still to be read.
+    // Copy the core, because `open` takes ownership and we still need to read the rows.
     Index::open(&layout, Bytes::copy_from_slice(core)).map_err(reopen)
 }
 
-/// All streams of an object with what its directory says of them, ascending by labels as they are numbered.
+/// An object's streams with statistics from its directory, in stream number order, which is also label order.
 fn streams_of(object: &Streams) -> impl Iterator<Item = IndexedStream> + '_ {
     (0..object.footer.stream_count).filter_map(|stream| {
         let mut runs = object.footer.runs_of(stream).map(|(_, run)| run);

@@ -1,4 +1,4 @@
-//! Taking deleted and expired entries out of stored objects.
+//! Removes deleted and expired entries from stored objects.
 
 use crate::Compactor;
 use crate::build::is_lasting;
@@ -14,7 +14,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use tracing::{error, info, warn};
 
-/// What became of an object.
+/// Result of cleaning one object.
 enum Outcome {
     Clean,
     /// It cannot be read, or is not uploaded yet.
@@ -32,7 +32,7 @@ impl Compactor {
         in_force.due(tenant, self.seams.clock.now().minus(self.config.compactor.delete_request_cancel_period))
     }
 
-    /// Notes in a tenant's requests how far they are. A count that cannot be noted now is still in the receipt.
+    /// Records progress in a tenant's delete requests. If that fails, the count is still in the receipt.
     pub(crate) async fn note(&self, tenant: &TenantId, progress: &Progress) {
         self.metrics.removed_entries("deleted", progress.removed.values().sum());
         if *progress != Progress::default()
@@ -42,7 +42,7 @@ impl Compactor {
         }
     }
 
-    /// Drops or rewrites the objects that hold something that is to go, where `now` is the time for retention.
+    /// Drops or rewrites objects with deleted or expired entries. `now` is the retention clock's time.
     pub(crate) async fn clean_objects(&self, now: Timestamp) {
         let mut tenants: BTreeSet<TenantId> = self.catalog.tenants().into_iter().collect();
         tenants.extend(self.deletes.known().book.requests.iter().map(|request| request.tenant.clone()));
@@ -89,7 +89,7 @@ impl Compactor {
         self.note(tenant, &progress).await;
     }
 
-    /// Whether nothing is left that is to go.
+    /// Returns whether the table has nothing left to remove.
     async fn clean_table(&self, id: &TableId, removals: &Removals, seen: &mut HashSet<(String, u64)>) -> Result<bool, Failure> {
         let mark = removals.mark();
         loop {
@@ -140,7 +140,7 @@ impl Compactor {
             }
             Ok(Effect::SomeExpired(rule)) => Some(rule),
             Ok(Effect::MaybeDeleted) => None,
-            // Reading it whole reports the damage, and sets it aside.
+            // The full read below reports the damage and sets the object aside.
             Err(error) if is_lasting(&error) => None,
             Err(error) => return Err(Failure::Merge(error.into())),
         };

@@ -1,8 +1,8 @@
-//! What time it is for retention.
+//! The retention clock.
 //!
-//! A machine may boot with a clock that is weeks ahead, and set it right a minute later. Retention therefore believes the clock only as far as time was seen to
-//! pass: it keeps the time that it has reached on the disk, and from there gains a day on the clock in each hour that the process runs. After a long stop it
-//! is late for some hours, and deletes nothing early.
+//! A machine may boot with its clock weeks ahead and correct it a minute later. Retention therefore keeps its own time on disk, and
+//! advances it towards the wall clock by at most a day per hour of uptime. After a long downtime it lags for some hours, but deletes
+//! nothing early.
 
 use parking_lot::Mutex;
 use skald_model::Timestamp;
@@ -13,18 +13,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// How much faster than time passes retention catches up with the clock.
+/// Maximum speed of the retention clock relative to elapsed time.
 const CATCH_UP: u32 = 24;
-/// A lag that is worth a message.
+/// A longer lag is logged.
 const LAG_TOLD: Duration = Duration::from_secs(3600);
 
-/// The time of retention.
+/// A persistent clock that limits how fast retention advances.
 pub(crate) struct RetentionClock {
     file: PathBuf,
     reached: Mutex<Option<Reached>>,
 }
 
-/// How far retention was, and when that was by the monotonic clock.
+/// The last retention time, and the monotonic time at which it was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Reached {
     time: Timestamp,
@@ -36,7 +36,7 @@ impl RetentionClock {
         RetentionClock { file: clock_file(data_dir), reached: Mutex::default() }
     }
 
-    /// What time it is. `newest` is the end of the newest day that is stored: where no time was kept, it is at least that late.
+    /// The current retention time. If none is saved, starts from `newest`, the end of the newest stored day.
     pub(crate) async fn now(&self, seams: &Seams, newest: Option<Timestamp>) -> Timestamp {
         let (clock, at) = (seams.clock.now(), seams.clock.monotonic());
         let known = *self.reached.lock();
@@ -70,8 +70,8 @@ impl RetentionClock {
     }
 }
 
-/// The time that retention reaches from `before` when `passed` went by and the clock says `clock`. Never goes back: a clock that is wrong in the past for a
-/// while must not make it late for months.
+/// Advances `before` towards `clock`, given that `passed` has elapsed. Never goes back: a clock that is briefly set to the past must not
+/// delay retention for months.
 fn follow(before: Timestamp, passed: Duration, clock: Timestamp) -> Timestamp {
     before.max(clock.min(before.plus(passed.saturating_mul(CATCH_UP))))
 }

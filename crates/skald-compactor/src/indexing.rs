@@ -1,4 +1,4 @@
-//! When a table's index is built, and when old files are looked for.
+//! Schedules index builds and the deletion of unused files.
 
 use crate::{BuildError, Compactor, build_index};
 use skald_model::{Day, Timestamp};
@@ -9,11 +9,11 @@ use std::collections::HashSet;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Bytes of objects that an index does not cover from which on it is built, however few they are.
+/// Uncovered bytes that trigger an index build, regardless of the number of objects.
 const UNCOVERED_BYTES_MAX: u64 = 64 << 20;
-/// Objects that suffice once the day is over.
+/// Uncovered objects that trigger a build once the day is over.
 const OLD_OBJECTS_MIN: usize = 2;
-/// Time between two looks through the same table for files that nobody needs.
+/// Interval between scans of a table for unused files.
 const TIDY_EVERY: Duration = Duration::from_secs(6 * 3600);
 
 impl Compactor {
@@ -36,7 +36,7 @@ impl Compactor {
 
     async fn index_table(&self, id: &TableId) -> Result<(), IndexingError> {
         let started = self.seams.clock.monotonic();
-        // Reads the manifest if nobody did: what it names is covered.
+        // Load the manifest if needed, then check again: the objects it names are covered.
         let Some(table) = self.catalog.table(id).await else { return Ok(()) };
         if table.problem.is_some() || !self.is_due(id, &self.catalog.uncovered_of(id)) {
             return Ok(());
@@ -56,8 +56,8 @@ impl Compactor {
         Ok(())
     }
 
-    /// Removes files of tables that nobody needs any more: manifests and what only they named, a day after they had a successor, and what retention
-    /// removed, `retention_delete_delay` later. These go at once when pushes would soon be refused for want of room on their disk.
+    /// Deletes unused files: old manifests and the files only they named, a day after they were superseded, and files removed by retention,
+    /// after `retention_delete_delay`. That delay is skipped if the disk is close to refusing pushes.
     pub async fn tidy(&self) {
         let now = self.seams.clock.monotonic();
         let delay = self.undo_window();
@@ -86,13 +86,13 @@ impl Compactor {
         }
     }
 
-    /// How long the files of what retention removed stay.
+    /// How long files removed by retention are kept.
     pub(crate) fn undo_window(&self) -> Duration {
         if self.is_short_of_space() { Duration::ZERO } else { self.config.compactor.retention_delete_delay }
     }
 
-    /// The objects that retention removed and that are to stay restorable: during the undo window, and as long as a hold reaches their day. `None` if that is
-    /// not known, or the chain lacks what the manifest carries: the manifest must stay then.
+    /// Objects removed by retention that must stay restorable, because of the undo window or a hold on their day. `None` if that is unknown
+    /// or the chain lacks the manifest's changes, in which case the manifest must be kept.
     async fn spared(&self, table: &TableId, now: Timestamp, delay: Duration) -> Option<HashSet<String>> {
         let history = self.record(table).await?;
         let expired: Vec<_> = history.removed_by(Reason::Retention).collect();

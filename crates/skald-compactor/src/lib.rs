@@ -1,16 +1,17 @@
 //! The compactor: merges small data objects, indexes tables, and removes what retention no longer keeps.
 //!
-//! Retention removes whole UTC days of a tenant where it can, else whole objects, and else rewrites objects; deletes rewrite them too. Legal holds stop both.
-//! How full a disk is removes nothing, since others may fill it: pushes are refused at the floor instead.
+//! Retention removes a tenant's whole UTC days if possible, otherwise whole objects, and otherwise rewrites objects. Deletes also rewrite
+//! objects. Legal holds block both. A full disk never removes data, since other programs may have filled it; pushes are refused at the free
+//! space floor instead.
 //!
-//! What retention removed is gone for queries at once. Its files stay for `retention_delete_delay`, so that it can be brought back.
+//! Data removed by retention disappears from queries immediately. Its files stay for `retention_delete_delay`, so that it can be restored.
 //!
 //! Every stored object is hashed into its tenant's hash chain, and so is every step that replaces or removes one.
 //!
-//! Flushes and uploads leave many small objects. They are merged into large ones in which the entries of a stream lie together, each entry once.
+//! Flushes and uploads leave many small objects. They are merged into large ones, deduplicated and grouped by stream.
 //!
-//! A table's index is built from the index before it and the footers of the objects that came since. It is put under a new name, and a manifest that
-//! names it is published. Old files are removed once nobody can need them any more.
+//! A table's index is built from the previous index and the footers of newer objects. It is stored under a new name and published with a
+//! manifest. Old files are deleted once no reader can need them.
 
 mod build;
 mod cleaning;
@@ -49,41 +50,37 @@ pub struct Compactor {
     seams: Seams,
     publisher: Publisher,
     metrics: Metrics,
-    /// When tables were last looked through for files that nobody needs.
+    /// When each table was last scanned for unused files.
     tidied: Arc<Mutex<HashMap<TableId, Duration>>>,
     clock: Arc<RetentionClock>,
     deletes: Deletes,
-    /// Names of objects of which nothing has to go, and what that was looked for.
+    /// Objects with nothing to remove, each with the mark of the removals it was checked against.
     clean: Arc<Mutex<HashSet<(String, u64)>>>,
-    /// The revision at which all of a table was in its hash chain.
+    /// The revision at which each table was fully recorded in its hash chain.
     sealed: Arc<Mutex<HashMap<TableId, u64>>>,
     /// Names of objects that could not be merged.
     left_alone: Arc<Mutex<HashSet<String>>>,
     /// Whether several ingesters flush copies of the same entries.
     has_copies: bool,
-    /// Since when there has been more to merge than time for it.
+    /// When the current merge backlog began.
     behind_since: Arc<Mutex<Option<Duration>>>,
 }
 
-/// What a compactor is made of.
+/// Dependencies of a compactor.
 pub struct Parts {
-    /// Settings.
     pub config: Arc<Config>,
-    /// Limits of the tenants.
     pub limits: Arc<dyn TenantLimits>,
     /// Live objects.
     pub catalog: Arc<Catalog>,
-    /// What tenants deleted.
+    /// Delete requests and legal holds.
     pub deletes: Deletes,
-    /// Disk of the process, which stands in the manifests that it publishes.
+    /// This process's disk, recorded in the manifests it publishes.
     pub disk_id: DiskId,
-    /// The world.
     pub seams: Seams,
     pub metrics: Metrics,
 }
 
 impl Compactor {
-    /// Joins the parts.
     pub fn new(parts: Parts) -> Self {
         let Parts { config, limits, catalog, deletes, disk_id, seams, metrics } = parts;
         let publisher = Publisher { disk: disk_id, random: seams.random.clone() };
@@ -106,8 +103,8 @@ impl Compactor {
         }
     }
 
-    /// Does everything each `compaction_interval`, as long as the process runs. Nothing is deleted in the first interval: whoever started it with a wrong setting or
-    /// clock can stop it.
+    /// Runs all jobs every `compaction_interval` for the life of the process. Nothing is deleted in the first interval, which gives an
+    /// operator time to stop a process with a wrong setting or clock.
     pub fn start(&self) {
         let compactor = self.clone();
         let task = async move {
@@ -133,7 +130,7 @@ impl Compactor {
         clock.sleep(interval.saturating_sub(clock.monotonic().saturating_sub(started))).await;
     }
 
-    /// Removes what retention no longer keeps, and files that nobody needs, and seals what stays.
+    /// Applies retention, deletes unused files, and seals the remaining objects.
     pub async fn clean_up(&self) {
         self.apply_retention().await;
         self.tidy().await;

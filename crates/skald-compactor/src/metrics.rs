@@ -5,7 +5,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-/// Every metric of the compactor.
 #[derive(Clone)]
 pub struct Metrics {
     removed_bytes: Family<Reason, Counter>,
@@ -26,7 +25,7 @@ pub struct Metrics {
     pub(crate) merge_backlog_objects: Gauge,
     pub(crate) merge_backlog_bytes: Gauge,
     pub(crate) merge_backlog_seconds: Gauge,
-    /// By why they went.
+    /// By reason for removal.
     removed_entries: Family<Reason, Counter>,
     pub(crate) clean_failures: Counter,
     pub(crate) tidied_files: Counter,
@@ -39,7 +38,6 @@ struct Reason {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Metrics {
             removed_bytes: Family::default(),

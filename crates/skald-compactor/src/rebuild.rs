@@ -1,4 +1,4 @@
-//! Indexes and manifests from the data objects alone, and whether they agree.
+//! Rebuilds indexes and manifests from the data objects, and checks that they agree.
 
 use crate::build::{build_anew, is_lasting, open};
 use crate::recovery::{self, Exceptions};
@@ -14,7 +14,7 @@ use skald_store::{Catalog, DataObject, IndexName, ObjectStore, Origin, Publisher
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// What a table was found to hold, and what it was given.
+/// Result of rebuilding a table.
 #[derive(Debug, Default)]
 pub struct Rebuilt {
     /// Data objects that are live.
@@ -23,41 +23,37 @@ pub struct Rebuilt {
     pub streams: usize,
     /// Rows in them.
     pub rows: u64,
-    /// Names of objects whose rows another object took over.
+    /// Names of objects replaced by another.
     pub replaced: Vec<String>,
     /// Names of objects that cannot be read, and why. They stay live.
     pub damaged: Vec<(String, String)>,
     /// Names of files that are not ours.
     pub foreign: Vec<String>,
-    /// Number of the manifest that was published; none where there was nothing to say.
+    /// Number of the published manifest, or `None` if none was needed.
     pub manifest: Option<u64>,
 }
 
 /// Why a table was not rebuilt.
 #[derive(Debug, thiserror::Error)]
 pub enum RebuildError {
-    /// The store did not list it.
+    /// The table could not be listed.
     #[error("look at the table")]
     Load(#[from] LoadError),
-    /// The store did not give an object.
+    /// An object could not be read.
     #[error("read a data object")]
     Read(#[source] ReadError),
-    /// The index was not built.
     #[error("build the index")]
     Build(#[from] BuildError),
-    /// The index was not stored.
     #[error("put the index")]
     Put(#[source] StoreError),
-    /// The manifest was not published.
     #[error("publish the manifest")]
     Publish(#[from] PublishError),
-    /// The store did not give the hash chain, or did not take it.
+    /// The hash chain could not be read or written.
     #[error("extend the hash chain")]
     Chain(#[from] ChainError),
 }
 
 impl RebuildError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Load(source) => source.kind(),
@@ -70,20 +66,19 @@ impl RebuildError {
     }
 }
 
-/// Looks into tables of a store that no other process uses.
+/// Checks and rebuilds the tables of a store that no other process is using.
 pub struct Inspector {
     pub store: Arc<dyn ObjectStore>,
-    /// A catalogue over it.
     pub catalog: Catalog,
-    /// In whose name manifests are put.
+    /// The identity under which manifests are written.
     pub publisher: Publisher,
-    /// Where footers and indexes are taken apart.
+    /// Parses footers and indexes.
     pub pool: Arc<dyn CpuPool>,
-    /// Dates what the hash chain records.
+    /// Timestamps hash chain records.
     pub clock: Arc<dyn Clock>,
 }
 
-/// A table's objects as their footers say.
+/// A table's objects according to their footers.
 #[derive(Default)]
 struct Found {
     listing: Listing,
@@ -101,11 +96,11 @@ impl Inspector {
         self.catalog.all_tables()
     }
 
-    /// Builds index and manifest of a table anew, from its data objects alone. An object is live unless another that can be read says that it took its
-    /// rows over, or the hash chain that it was deleted. One that is damaged stays live, and is left out of the index.
+    /// Rebuilds a table's index and manifest from its data objects. An object is live unless a readable object lists it as replaced or the
+    /// hash chain records its deletion. Damaged objects stay live but are not indexed.
     ///
     /// # Errors
-    /// When the store fails. What was published until then stands, and doing it again is safe.
+    /// When the store fails. Anything already published stays valid, and retrying is safe.
     pub async fn rebuild(&self, table: &TableId) -> Result<Rebuilt, RebuildError> {
         let found = self.look_into(table, false).await?;
         self.publish(table, found).await
@@ -142,13 +137,13 @@ impl Inspector {
         if newest > 0 || !content.objects.is_empty() || !content.absorbed.is_empty() {
             let writer = Writer::draw(self.publisher.disk, self.publisher.random.as_ref());
             rebuilt.manifest = Some(publish(store, table, newest, content, writer).await?.number);
-            // Brings what it carries into the chain.
+            // Append the new manifest's changes to the chain.
             self.history(table).await?;
         }
         Ok(rebuilt)
     }
 
-    /// Brings back what retention removed of a table and is still in the store; `None` where there is nothing of the kind.
+    /// Restores a table's objects that retention removed but has not deleted yet. Returns `None` if there are none.
     ///
     /// # Errors
     /// As for [`Inspector::rebuild`].
@@ -158,13 +153,13 @@ impl Inspector {
         if files.listing.incoming.iter().chain(&files.listing.merged).all(|(_, meta)| live.contains(&meta.name)) {
             return Ok(None);
         }
-        // What was merged is not live either, but what it became is.
+        // Merge sources are not live either, but need no restoring because their replacement is.
         let found = self.look_into(table, true).await?;
         let is_removed = found.live.iter().any(|object| !live.contains(&object.path));
         if is_removed { self.publish(table, found).await.map(Some) } else { Ok(None) }
     }
 
-    /// What chain and manifest say as far as they can be read, and the changes that the next manifest has to carry.
+    /// The history from the chain and the manifest, as far as they are readable, and the changes that the next manifest must carry.
     async fn history(&self, table: &TableId) -> Result<(History, Vec<Change>), RebuildError> {
         let manifest = match load_table(self.store.as_ref(), table).await {
             Err(LoadError::Damaged { .. }) => None,
@@ -220,8 +215,8 @@ impl Inspector {
         Ok(found)
     }
 
-    /// What is wrong with the manifest and the index of a table: whether they can be read, the objects exist as they are named, and the index says what
-    /// the footers of the objects say. Objects themselves are not read through.
+    /// Checks that a table's manifest and index are readable, that the named objects exist, and that the index matches their footers.
+    /// Returns the problems found. Does not read whole objects.
     ///
     /// # Errors
     /// When the store fails.
@@ -253,7 +248,7 @@ impl Inspector {
         Ok(bad)
     }
 
-    /// Whether an index says of each of its objects what the footer does.
+    /// Compares an index with the footers of its objects.
     async fn compare(&self, table: &TableId, name: &str, bytes: Bytes, listing: &Listing) -> Result<Vec<String>, RebuildError> {
         let wrong = |what: String| vec![format!("{name}: {what}")];
         let stored = match open(table, &bytes) {
@@ -268,7 +263,7 @@ impl Inspector {
         }
         let anew = build_anew(&self.catalog, table, objects, self.pool.as_ref()).await?;
         if !anew.unreadable.is_empty() {
-            // These are named by themselves; what the index says of them cannot be compared.
+            // Unreadable objects are reported separately, and the index cannot be compared without them.
             return Ok(Vec::new());
         }
         let footers = open(table, &anew.bytes)?;

@@ -1,4 +1,4 @@
-//! What has to go from the objects of one day, and what that means for an object.
+//! Decides which entries to remove from the objects of one day.
 
 use crate::retention::Rule;
 use crate::retention::periods::Periods;
@@ -10,7 +10,7 @@ use skald_store::{Catalog, DataObject, ReadError, TableId};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-/// The deletes, retention periods and holds that reach a table.
+/// The deletes, retention periods and holds that apply to a table.
 #[derive(Clone)]
 pub(crate) struct Removals {
     table: TableId,
@@ -19,10 +19,10 @@ pub(crate) struct Removals {
     held: Vec<TimeRange>,
 }
 
-/// What the footer of an object tells.
+/// The effect on an object, judging by its footer.
 pub(crate) enum Effect {
     Nothing,
-    /// Only its rows can tell.
+    /// The rows must be read to find out.
     MaybeDeleted,
     SomeExpired(Rule),
     /// It can be dropped without being read.
@@ -47,7 +47,7 @@ impl Removals {
         self.deletions.iter().all(stands) && in_force.holds(tenant, day.range()).iter().all(|hold| self.held.contains(&hold.range()))
     }
 
-    /// Changes whenever more may have to go.
+    /// A hash that changes whenever there may be more to remove.
     pub(crate) fn mark(&self) -> u64 {
         let day = self.table.day.range();
         let cutoffs: Vec<_> = self.periods.all().map(|expiry| (expiry.rule.to_string(), expiry.cutoff.clamp(day.start, day.end))).collect();

@@ -26,7 +26,7 @@ impl Compactor {
         }
     }
 
-    /// Whether all of it is sealed.
+    /// Returns whether the whole table is sealed.
     async fn seal_table(&self, id: &TableId, is_late: &impl Fn() -> bool) -> Result<bool, ChainError> {
         let Some(table) = self.catalog.table(id).await.filter(|table| table.problem.is_none()) else { return Ok(false) };
         let (history, store) = (self.catalog.record(id).await?, self.catalog.store().as_ref());
@@ -37,7 +37,7 @@ impl Compactor {
             }
             match hash_object(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
                 Ok(hash) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
-                // Gone or cut short, which queries and `skald verify` report.
+                // Missing or truncated. Queries and `skald verify` report that.
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {}
                 Err(error) => return Err(error),
             }
@@ -50,8 +50,8 @@ impl Compactor {
         Ok(!is_late())
     }
 
-    /// Appends what the table's manifest carries to its chain. A failure stops no other work, since manifests carry their changes on: a damaged chain gives an
-    /// empty history, and a store that is away gives none.
+    /// Appends the manifest's changes to the table's chain. A failure does not block other work, since later manifests carry the changes
+    /// forward. Returns an empty history if the chain is damaged, and `None` if the store is unreachable.
     pub(crate) async fn record(&self, id: &TableId) -> Option<History> {
         match self.catalog.record(id).await {
             Ok(history) => Some(history),

@@ -1,4 +1,4 @@
-//! Making large objects of small ones.
+//! Merges small objects into large ones.
 
 mod plan;
 
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Merged objects that are published at once: for each manifest the whole index of the table is written anew.
+/// Merged objects per manifest. They are batched because each manifest rewrites the table's whole index.
 pub(crate) const MERGES_MAX: usize = 8;
 
 /// Why objects of a table were not merged.
@@ -38,7 +38,7 @@ pub(crate) enum Failure {
 }
 
 impl Compactor {
-    /// Merges what is due, the newest tables first, until nothing is left or `time` is over. What fails is tried again at the next run.
+    /// Runs due merges, newest tables first, until none are left or `time` is up. Failed merges are retried in the next run.
     pub async fn merge_objects(&self, time: Duration) {
         self.catalog.list_more().await;
         if self.is_short_of_space() {
@@ -48,7 +48,7 @@ impl Compactor {
         let is_late = || self.seams.clock.monotonic().saturating_sub(started) >= time;
         let mut tables = self.catalog.mergeable(gains_from_columns);
         tables.sort_by(|one, two| (two.day, &one.tenant).cmp(&(one.day, &two.tenant)));
-        // A part of each in turn: one large tenant does not keep the others waiting.
+        // Round robin, so that one large tenant does not starve the others.
         while !tables.is_empty() && !is_late() {
             let mut left = Vec::new();
             for table in tables {
@@ -67,7 +67,7 @@ impl Compactor {
         false
     }
 
-    /// What is due and was not merged in time.
+    /// Updates the metrics for due merges that did not fit into this run.
     fn note_backlog(&self, tables: &[TableId]) {
         let due = tables.iter().filter_map(|id| self.catalog.known_table(id)).flat_map(|table| self.due(&table)).flatten();
         let (objects, bytes) = due.fold((0, 0), |(objects, bytes), object| (objects + 1, bytes + object.size as i64));
@@ -84,7 +84,7 @@ impl Compactor {
         let now = self.seams.clock.now();
         let left_alone = self.left_alone.lock();
         let may_merge = |object: &DataObject| self.catalog.is_stored(object) && !left_alone.contains(&object.path);
-        // Copies are flushed and uploaded within these, unless an ingester was away.
+        // All replicas flush and upload within this time, unless an ingester was down.
         let stored_within = self.config.ingester.generation.max_age + self.config.storage.upload_max_delay;
         let rules = Rules {
             may_merge,
@@ -96,17 +96,17 @@ impl Compactor {
         plan(table, &rules)
     }
 
-    /// Reads the footers of objects that hold copies of each other, where nothing else says of what time they are.
+    /// With replication, reads the footers of objects whose time span is not known yet.
     async fn learn_times(&self, table: &Table) {
         if self.has_copies {
             for object in table.objects.iter().filter(|object| object.rows().is_none()) {
-                // One that cannot be read is not merged, and the index says why.
+                // An unreadable object is not merged, and the index build reports why.
                 let _ = self.catalog.open_object(object, self.seams.cpu.as_ref()).await;
             }
         }
     }
 
-    /// Merges some objects of a table and publishes what came out. `false` when nothing was due.
+    /// Merges some of a table's objects and publishes the results. Returns `false` if nothing was due.
     async fn merge_some(&self, id: &TableId) -> Result<bool, Failure> {
         let Some(table) = self.catalog.table(id).await else { return Ok(false) };
         self.learn_times(&table).await;
@@ -117,7 +117,7 @@ impl Compactor {
         }
         let started = self.seams.clock.monotonic();
         let mut merges = Vec::with_capacity(groups.len());
-        // Without the requests nothing is taken out here, and retention says why.
+        // If the requests cannot be read, merge without applying them. Retention logs the error.
         let in_force = self.deletes.in_force().await.unwrap_or_default();
         let removals = Removals::new(id, &in_force, self.due_deletes(&in_force, &id.tenant), Arc::default());
         for sources in groups {
@@ -141,7 +141,7 @@ impl Compactor {
         Ok(true)
     }
 
-    /// Puts merged objects in the place of their sources; the number of the manifest.
+    /// Replaces the sources with the merged objects and returns the manifest number.
     pub(crate) async fn publish(&self, table: &Table, merges: &[Merge], removals: &Removals) -> Result<u64, Failure> {
         self.check_sources(&table.id, merges).await?;
         let considered = considered(table, merges, |object| self.catalog.is_stored(object));
@@ -159,7 +159,7 @@ impl Compactor {
         Ok(manifest)
     }
 
-    /// Stores what was made of some objects. It is not live yet.
+    /// Stores a merge result without making it live.
     pub(crate) async fn put(&self, sources: Vec<Arc<DataObject>>, made: Merged<Cleaner>, reason: Reason) -> Result<Merge, Failure> {
         let removed = sources.iter().zip(made.hashes).map(|(source, hash)| ObjectRecord::hashed(&source.path, hash)).collect();
         let (mut step, mut merged) = (Step { reason, removed, added: Vec::new(), deleted: made.sieve.deleted }, None);
@@ -171,7 +171,7 @@ impl Compactor {
         Ok(Merge { sources, merged, step, is_undoable: false })
     }
 
-    /// One object of several, and what the cleaner did. Nothing when one of them cannot be read: it is left alone from then on.
+    /// Merges `sources` through `cleaner`. Returns `None` if a source is unreadable; later merges skip that object.
     pub(crate) async fn join(&self, sources: &[Arc<DataObject>], cleaner: Cleaner) -> Result<Option<Merged<Cleaner>>, Failure> {
         let options = WriterOptions { columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
         match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, cleaner).await {

@@ -6,33 +6,35 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Most objects that are merged at once: each holds a block in memory meanwhile.
+/// Maximum objects per merge. Each keeps one block in memory.
 const SOURCES_MAX: usize = 64;
-/// Objects that suffice while more of them are on their way.
+/// Minimum objects for a merge below the target size while the day is not over.
 const SOURCES_MIN: usize = 6;
-/// A smaller object gains too little from columns to be rewritten for them alone.
+/// Smaller objects are not worth rewriting just to make them columnar.
 const ALONE_BYTES_MIN: u64 = 128 << 10;
 
-/// What decides about the merges of a table.
+/// Inputs to a table's merge plan.
 pub(super) struct Rules<M> {
     /// Whether an object can be merged at all.
     pub(super) may_merge: M,
-    /// Bytes from which on an object is large enough to stay.
+    /// Size at which an object is no longer merged.
     pub(super) target: u64,
     /// Whether merging turns the lines of flushed objects into columns.
     pub(super) makes_columns: bool,
     /// Whether the day is over.
     pub(super) is_over: bool,
-    /// Where several ingesters flush copies of the same entries: those of earlier ones are all stored.
+    /// With replication, the time before which all copies of entries are stored.
     pub(super) settled: Option<Timestamp>,
 }
 
-/// Objects to be merged into one, each group of one retention class.
+/// Returns groups of objects to merge. Each group has one retention class.
 ///
-/// An object of `target` bytes is large enough to stay. Smaller ones are merged as soon as together they make one of that size. Before that, at least six are merged
-/// of which none is larger than the others together: a byte is rewritten only a few times, however many flushes a day has. Once the day is over, any two are.
+/// Objects smaller than `target` are merged as soon as they add up to that size. Until then, a merge needs at least six objects, none
+/// larger than the others combined, so each byte is rewritten only a few times however many flushes a day has. Once the day is over, any
+/// two are merged.
 ///
-/// Neighbours in the table are merged, so that entries of one time keep their order. Where there are copies, neighbours are those of the same time, once all are stored: so one copy is left.
+/// Only neighbours in the table are merged, so entries with equal timestamps keep their order. With replication, objects are grouped by
+/// time once all copies are stored, so that merging leaves one copy.
 pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -> Vec<Vec<Arc<DataObject>>> {
     let Rules { may_merge, target, makes_columns, is_over, settled } = rules;
     let mut classes: BTreeMap<&str, Vec<&Arc<DataObject>>> = BTreeMap::new();
@@ -40,7 +42,7 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
         classes.entry(&object.name.class).or_default().push(object);
     }
     let shrinks = |object: &DataObject| *makes_columns && gains_from_columns(object);
-    // As columns, flushed lines take about two thirds of their room.
+    // Columnar encoding shrinks flushed lines to about two thirds.
     let size = |object: &DataObject| if shrinks(object) { object.size / 3 * 2 } else { object.size };
     let is_small = |object: &DataObject| size(object) < *target && may_merge(object);
     let mut groups = Vec::new();
@@ -52,7 +54,7 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
         for side_by_side in objects.chunk_by(|one, two| is_small(one) && is_small(two)) {
             let sizes: Vec<u64> = side_by_side.iter().map(|object| size(object)).collect();
             let mut cuts = cut(&sizes, *target, *is_over);
-            // What no neighbour will ever join becomes columns by itself.
+            // An object that will never merge with a neighbour is made columnar on its own.
             let last = sizes.len() - 1;
             let stays_alone = (*is_over || sizes[last] >= *target) && cuts.last().is_none_or(|group| group.end <= last);
             cuts.extend((stays_alone && shrinks(side_by_side[last]) && may_merge(side_by_side[last])).then_some(last..last + 1));
@@ -66,7 +68,7 @@ pub(super) fn gains_from_columns(object: &DataObject) -> bool {
     object.name.is_incoming() && object.size >= ALONE_BYTES_MIN
 }
 
-/// Which of neighbours of these sizes to merge, the oldest first.
+/// Splits neighbours with these sizes into merge groups, oldest first.
 fn cut(sizes: &[u64], target: u64, is_over: bool) -> Vec<Range<usize>> {
     let (mut groups, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (at, size) in sizes.iter().enumerate() {
@@ -85,7 +87,7 @@ fn cut(sizes: &[u64], target: u64, is_over: bool) -> Vec<Range<usize>> {
     groups
 }
 
-/// Where the objects begin of which none is larger than all others together: what is merged becomes part of an object twice as large.
+/// Start of the longest suffix in which no object is larger than the rest combined, so that a merge at least doubles each source's size.
 fn first_of_like(sizes: &[u64]) -> usize {
     let is_like = |rest: &[u64]| rest.iter().max().is_none_or(|largest| 2 * largest <= rest.iter().sum());
     (0..sizes.len()).find(|first| is_like(&sizes[*first..])).unwrap_or(sizes.len())

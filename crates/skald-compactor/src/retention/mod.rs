@@ -1,4 +1,4 @@
-//! Removing what is too old, or too much.
+//! Retention by age and by size.
 
 pub(crate) mod periods;
 mod plan;
@@ -34,7 +34,7 @@ impl Compactor {
             info!(days = held.len(), "legal holds keep days that retention would remove");
         }
         for Verdict { table, rule, .. } in due {
-            // A hold may have come since the plan was made.
+            // A hold may have been placed since the plan was made.
             if self.deletes.read().await?.holds(&table.tenant, table.day.range()).is_empty() {
                 self.remove(&table, &rule).await;
             }

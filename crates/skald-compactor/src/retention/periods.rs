@@ -9,9 +9,9 @@ use std::time::Duration;
 /// The retention periods of a tenant at one moment. The default keeps everything.
 #[derive(Debug, Default)]
 pub(crate) struct Periods {
-    /// The first that matches counts.
+    /// The first match wins.
     streams: Vec<(Selector, Expiry)>,
-    /// None keeps for ever.
+    /// `None` means keep forever.
     others: Option<Expiry>,
 }
 
@@ -37,7 +37,7 @@ impl Periods {
         Ok(Periods { streams: rules.into_iter().map(compile).collect::<Result<_, _>>()?, others })
     }
 
-    /// Of the stream with these labels.
+    /// The expiry of the stream with these labels.
     pub(crate) fn of(&self, labels: &Labels) -> Option<&Expiry> {
         self.streams.iter().find(|(selector, _)| selector.matches(labels)).map(|(_, expiry)| expiry).or(self.others.as_ref())
     }
@@ -46,7 +46,7 @@ impl Periods {
         self.others.iter().chain(self.streams.iter().map(|(_, expiry)| expiry))
     }
 
-    /// Of the streams that are kept longest; none where some are kept for ever.
+    /// The expiry with the longest period, or `None` if some streams are kept forever.
     pub(crate) fn longest(&self) -> Option<&Expiry> {
         self.others.as_ref().and(self.all().min_by_key(|expiry| expiry.cutoff))
     }

@@ -1,4 +1,4 @@
-//! What retention removes, and why. The compactor and `skald retention --dry-run` both ask here.
+//! Plans what retention removes, and why. Used by both the compactor and `skald retention --dry-run`.
 
 use super::periods::Periods;
 use crate::removals::{Effect, Removals};
@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Decides, and changes nothing.
+/// Makes retention decisions without applying them.
 pub struct Planner<'a> {
     pub catalog: &'a Catalog,
     pub limits: &'a dyn TenantLimits,
@@ -29,22 +29,22 @@ pub struct Verdict {
     pub action: Action,
     /// Size of the day or object.
     pub bytes: u64,
-    /// For an object that several rules reach, one of them.
+    /// If several rules apply to an object, one of them.
     pub rule: Rule,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     RemoveDay,
-    /// The object of this name goes whole.
+    /// The whole object is dropped.
     Drop(String),
     /// The object of this name is rewritten without its expired entries.
     Rewrite(String),
-    /// These holds keep what the rule would remove of the day.
+    /// These holds block the rule for this day.
     Keep(Vec<Hold>),
 }
 
-/// The setting by which something goes.
+/// The setting that causes a removal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rule {
     Period(Duration),
@@ -54,7 +54,7 @@ pub enum Rule {
     TotalSize(ByteSize),
 }
 
-/// Why it is not known what retention would do.
+/// Why part of a preview is missing.
 #[derive(Debug, thiserror::Error)]
 pub enum PreviewError {
     #[error("retention_stream of tenant '{0}': {1}")]
@@ -66,7 +66,8 @@ pub enum PreviewError {
 }
 
 impl Planner<'_> {
-    /// All that retention would do at `now`, by tenant and day, and what could not be looked at. Reads manifests and footers.
+    /// Everything that retention would do at `now`, by tenant and day, plus errors for the parts it could not check. Reads manifests and
+    /// footers.
     pub async fn preview(&self, now: Timestamp, pool: &dyn CpuPool) -> (Vec<Verdict>, Vec<PreviewError>) {
         let (mut verdicts, mut errors) = (self.days(now).await, Vec::new());
         let removed: HashSet<TableId> =
@@ -107,7 +108,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The days that go whole, and those of which holds keep something: first by age, then by each tenant's size, then by the size of all.
+    /// The days to remove entirely, and those protected by holds. Applies age first, then each tenant's size, then total size.
     pub(crate) async fn days(&self, now: Timestamp) -> Vec<Verdict> {
         let mut verdicts = Vec::new();
         for tenant in self.catalog.tenants() {
@@ -143,7 +144,7 @@ impl Planner<'_> {
         let decided: HashSet<TableId> = verdicts.iter().map(|day| day.table.clone()).collect();
         let mut newer = 0;
         for id in tables.into_iter().rev().filter(|id| !decided.contains(id)) {
-            // Only its manifest tells what is live. A day of which that is unknown does not count.
+            // Only the manifest shows which objects are live. A day whose manifest is unreadable does not count.
             let bytes = self.catalog.table(&id).await.filter(|table| table.problem.is_none()).map_or(0, |table| table.bytes());
             let (holds, is_excess) = (self.in_force.holds(&id.tenant, id.day.range()), newer + bytes > size.0);
             newer += if holds.is_empty() { bytes } else { 0 };
@@ -154,7 +155,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Of all tenants, the oldest day first.
+    /// The tables of all tenants, oldest first.
     pub(crate) fn tables(&self) -> Vec<TableId> {
         let mut tables: Vec<TableId> = self.catalog.tenants().iter().flat_map(|tenant| self.tables_of(tenant)).collect();
         tables.sort_by_key(|id| id.day);
@@ -167,7 +168,7 @@ impl Planner<'_> {
 }
 
 impl Rule {
-    /// As logs and metrics name it.
+    /// The name used in logs and metrics.
     pub(crate) fn reason(&self) -> &'static str {
         match self {
             Rule::Period(_) => "retention_period",
