@@ -9,17 +9,16 @@ pub use present::{Present, PresentColumns};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A column keeps the numbers of the rows with a value, rather than a bound for every row, when less than one row in so many has one.
+/// A column is stored sparsely if fewer than one in this many rows has a value.
 const SPARSE_BELOW: usize = 8;
 
-/// What an allocation costs beside its bytes, about; it counts where columns have a value or two.
+/// Approximate overhead per allocation. It matters for columns with only one or two values.
 const ALLOCATION_BYTES: usize = 16;
 
 /// One metadata name over a number of rows. A row without the name has the empty value.
 ///
-/// Columns with few distinct values keep each value once and a number per row ([`Column::dictionary`]). Columns with few values
-/// keep nothing for the other rows, so that memory is proportional to the values that are present. Columns are equal when their
-/// values are, however they are kept.
+/// Columns with few distinct values are dictionary-encoded ([`Column::dictionary`]). Sparse columns store nothing for empty rows, so memory
+/// is proportional to the values present. Equality compares values and ignores the representation.
 #[derive(Debug, Clone)]
 pub struct Column {
     name: Arc<str>,
@@ -34,7 +33,7 @@ enum Values {
     Sparse(Sparse),
 }
 
-/// Values of few of `len` rows: value `i` is that of row `rows[i]`, ends at `ends[i]` in `bytes`, and is not empty.
+/// A sparse column of `len` rows. Value `i` belongs to row `rows[i]`, ends at `ends[i]` in `bytes`, and is not empty.
 #[derive(Debug, Clone)]
 struct Sparse {
     len: usize,
@@ -44,10 +43,10 @@ struct Sparse {
 }
 
 impl Column {
-    /// A column of one value a row; value `i` ends at `ends[i]` in `bytes`.
+    /// A column with one value per row; value `i` ends at `ends[i]` in `bytes`.
     ///
-    /// `derived` marks what the server found out by itself (such as `detected_level`); it is no part of an entry's identity.
-    /// Panics when `ends` decrease or pass the length of `bytes`.
+    /// `derived` marks values added by the server, such as `detected_level`, which are not part of an entry's identity. Panics if `ends`
+    /// decrease or exceed the length of `bytes`.
     pub fn plain(name: Arc<str>, derived: bool, ends: Vec<u32>, bytes: Vec<u8>) -> Self {
         assert_ends(&ends, bytes.len());
         let present = present::count(&ends, 0);
@@ -61,9 +60,9 @@ impl Column {
         Column { name, derived, values }
     }
 
-    /// A column of numbers into a dictionary; word `i` ends at `ends[i]` in `bytes`.
+    /// A dictionary-encoded column; word `i` ends at `ends[i]` in `bytes`.
     ///
-    /// Panics when an id has no word, or `ends` decrease or pass the length of `bytes`.
+    /// Panics if an id has no word, or `ends` decrease or exceed the length of `bytes`.
     pub fn dictionary_of(name: Arc<str>, derived: bool, ids: Vec<u32>, ends: Vec<u32>, bytes: Vec<u8>) -> Self {
         assert_ends(&ends, bytes.len());
         assert!(ids.iter().all(|id| (*id as usize) < ends.len()), "every id has a word");
@@ -74,7 +73,7 @@ impl Column {
         &self.name
     }
 
-    /// Whether the server derived these values at push; they are then no part of an entry's identity.
+    /// Whether the server derived these values at push time. If so, they are not part of an entry's identity.
     pub fn is_derived(&self) -> bool {
         self.derived
     }
@@ -87,14 +86,13 @@ impl Column {
         }
     }
 
-    /// Whether there is no row.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Value in `row`, empty when the row has none. Panics when `row` is past the end.
     ///
-    /// Cost: constant, but a binary search where few rows have a value; [`Column::present`] is the way to see many.
+    /// Cost: constant, or a binary search in a sparse column. Use [`Column::present`] to read many rows.
     #[inline]
     pub fn value(&self, row: usize) -> &[u8] {
         match &self.values {
@@ -104,14 +102,14 @@ impl Column {
         }
     }
 
-    /// The rows of `range` that have a value, in order, with their values. Panics when the range passes the rows.
+    /// The rows of `range` that have a value, in order, with their values. Panics if the range is out of bounds.
     ///
-    /// Cost: proportional to the range, but to the values in it where few rows have one.
+    /// Cost: linear in the range, or in its number of values for a sparse column.
     pub fn present(&self, range: Range<usize>) -> Present<'_> {
         Present::new(&self.values, range)
     }
 
-    /// All values end to end, for a column that keeps them so.
+    /// All values concatenated, or `None` for a dictionary column.
     pub fn value_bytes(&self) -> Option<&[u8]> {
         match &self.values {
             Values::Plain { ends, bytes } | Values::Sparse(Sparse { ends, bytes, .. }) => {
@@ -130,7 +128,7 @@ impl Column {
         }
     }
 
-    /// The number of each row's word, and the words by number, for a column that keeps each value once.
+    /// Each row's word id and the words, if the column is dictionary-encoded.
     pub fn dictionary(&self) -> Option<(&[u32], Vec<&[u8]>)> {
         match &self.values {
             Values::Plain { .. } | Values::Sparse(_) => None,
@@ -138,7 +136,7 @@ impl Column {
         }
     }
 
-    /// Bytes held by the name, the values and their bounds, and about what their allocations cost beside.
+    /// Heap usage, including approximate allocation overhead.
     pub fn heap_bytes(&self) -> usize {
         let values = match &self.values {
             Values::Plain { ends, bytes } => 4 * ends.capacity() + bytes.capacity(),
@@ -166,7 +164,7 @@ impl Sparse {
     }
 }
 
-/// Whether so few of `rows` rows have a value that their numbers are kept.
+/// Whether the column should be sparse.
 fn is_few(present: usize, rows: usize) -> bool {
     present * SPARSE_BELOW < rows
 }

@@ -8,15 +8,15 @@ pub enum ErrorKind {
     /// A rate or count limit of the tenant was reached; wait and send again.
     LimitExceeded,
     NotFound,
-    /// Understood, and not built.
+    /// The request is valid but not supported.
     NotImplemented,
-    /// A part is not ready or out of room; wait and send again.
+    /// A component is not ready or out of capacity; retry later.
     Unavailable,
     DeadlineExceeded,
     /// The caller went away.
     Cancelled,
     /// Stored bytes are not what was written.
     Corrupt,
-    /// A fault of ours.
+    /// A bug in Skald.
     Internal,
 }

@@ -25,10 +25,10 @@ pub struct Fingerprint(pub u64);
 /// Why pairs are not a label set.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LabelsError {
-    /// A name came twice.
+    /// A name occurs twice.
     #[error("duplicate label name: '{0}'")]
     Duplicate(String),
-    /// Names and values together pass 4 GiB.
+    /// Names and values together exceed 4 GiB.
     #[error("label set too large")]
     TooLarge,
 }
@@ -52,7 +52,7 @@ impl Labels {
         Self::from_sorted(pairs.iter().map(|(n, v)| (n.as_ref(), v.as_ref())))
     }
 
-    /// The set of `pairs` whose names are known to ascend and whose values are known not to be empty: [`Labels::from_pairs`] without the work.
+    /// A faster [`Labels::from_pairs`] for pairs that are already sorted by name and have no empty values.
     ///
     /// # Errors
     /// [`LabelsError::TooLarge`].
@@ -84,7 +84,7 @@ impl Labels {
         self.position(name.as_bytes()).map(|at| self.value(at))
     }
 
-    /// Place of `name` in name order, if the set has it.
+    /// Index of `name` in name order, if present.
     #[inline]
     pub fn position(&self, name: &[u8]) -> Option<usize> {
         let Inner { text, ends, .. } = &*self.0;
@@ -99,7 +99,7 @@ impl Labels {
         None
     }
 
-    /// Value of the label at a place in name order. Panics when there are not so many.
+    /// Value of the label at index `at` in name order. Panics if out of bounds.
     #[inline]
     pub fn value(&self, at: usize) -> &str {
         let Inner { text, ends, .. } = &*self.0;
@@ -110,7 +110,6 @@ impl Labels {
         self.0.ends.len() / 2
     }
 
-    /// Whether there is no label.
     pub fn is_empty(&self) -> bool {
         self.0.ends.is_empty()
     }
@@ -119,7 +118,7 @@ impl Labels {
         self.0.fingerprint
     }
 
-    /// Hash of the set, so wide that two sets of one tenant do not meet: for those who remember sets without their text.
+    /// A hash wide enough to rule out collisions within a tenant, for tracking label sets without storing them.
     pub fn wide_fingerprint(&self) -> u128 {
         hasher(&self.0.text, &self.0.ends).digest128()
     }
@@ -171,7 +170,7 @@ impl fmt::Display for Labels {
     }
 }
 
-/// Names and values as `{a="1", b="2"}`, in the order given; names that are no plain identifiers are quoted.
+/// Formats pairs as `{a="1", b="2"}`, in the order given. Quotes names that are not plain identifiers.
 pub fn label_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut out = String::from("{");
     for (i, (name, value)) in pairs.enumerate() {

@@ -4,19 +4,12 @@
 pub enum Level {
     /// No level could be found.
     Unknown = 0,
-    /// `trace`
     Trace = 1,
-    /// `debug`
     Debug = 2,
-    /// `info`
     Info = 3,
-    /// `warn`
     Warn = 4,
-    /// `error`
     Error = 5,
-    /// `critical`
     Critical = 6,
-    /// `fatal`
     Fatal = 7,
 }
 
@@ -28,7 +21,7 @@ impl Level {
     pub const ALL: [Level; 8] =
         [Level::Unknown, Level::Trace, Level::Debug, Level::Info, Level::Warn, Level::Error, Level::Critical, Level::Fatal];
 
-    /// The normalised text, as it stands in `detected_level`.
+    /// The normalised text stored in `detected_level`.
     pub fn as_str(self) -> &'static str {
         match self {
             Level::Unknown => "unknown",

@@ -1,4 +1,4 @@
-//! The words of the domain as types, and the seams through which every other crate touches the world.
+//! The domain types, and the seams through which all other crates reach the outside world.
 //!
 //! Values: [`TenantId`], [`Labels`], [`Timestamp`], [`TimeRange`], [`Day`], [`Rows`], [`ErrorKind`].
 //! Seams (traits only, see [`seam`]): clock, randomness, task spawner, CPU pool, disk, network.
@@ -57,7 +57,7 @@ impl std::fmt::Display for Generation {
     }
 }
 
-/// A part of what a generation holds: generations are one part, unless replay had to flush one in pieces to stay within memory.
+/// A part of a generation. There is only one, unless replay had to flush the generation in pieces to limit memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct GenerationPart {
     pub generation: Generation,

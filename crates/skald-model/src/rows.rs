@@ -16,7 +16,7 @@ pub struct Rows {
 /// Why columns do not fit together.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RowsError {
-    /// A column has another number of rows than there are timestamps.
+    /// A column's length differs from the number of timestamps.
     #[error("column '{name}' has {found} rows where {want} are expected")]
     Length {
         /// The column, or `line`.
@@ -30,7 +30,7 @@ pub enum RowsError {
 }
 
 impl Rows {
-    /// Joins columns that come from elsewhere; line `i` ends at `line_ends[i]` in `lines`.
+    /// Builds rows from existing columns; line `i` ends at `line_ends[i]` in `lines`.
     ///
     /// # Errors
     /// When lengths or bounds do not fit.
@@ -52,7 +52,6 @@ impl Rows {
         self.timestamps.len()
     }
 
-    /// Whether there is no row.
     pub fn is_empty(&self) -> bool {
         self.timestamps.is_empty()
     }
@@ -67,7 +66,7 @@ impl Rows {
         &self.line_ends
     }
 
-    /// All lines, one after the other, nothing between them.
+    /// All lines concatenated, without separators.
     pub fn line_bytes(&self) -> &[u8] {
         &self.lines
     }
@@ -96,7 +95,7 @@ impl Rows {
         self.timestamps.is_sorted()
     }
 
-    /// Bytes of lines, and of metadata names and values where present: what limits and rates call the size of entries, derived columns left out.
+    /// The size that limits and rates use: bytes of lines plus metadata names and values, excluding derived columns.
     pub fn pushed_bytes(&self) -> usize {
         self.lines.len() + self.pushed_values().map(|(_, bytes)| bytes).sum::<usize>()
     }
@@ -138,7 +137,7 @@ impl Rows {
 
     /// The rows of `parts`, one part after the other.
     ///
-    /// Panics when the lines together pass 4 GiB.
+    /// Panics if the lines together exceed 4 GiB.
     pub fn concat(parts: &[&Rows]) -> Rows {
         let (rows, bytes) = parts.iter().fold((0, 0), |(r, b), part| (r + part.len(), b + part.lines.len()));
         let mut builder = RowsBuilder::with_capacity(rows, bytes);
@@ -155,7 +154,7 @@ impl Rows {
         builder.finish()
     }
 
-    /// Whether `row` here and `other_row` there are one entry: same timestamp, line and pushed metadata.
+    /// Whether two rows are the same entry: equal timestamp, line and pushed metadata.
     pub fn same_entry(&self, row: usize, other: &Rows, other_row: usize) -> bool {
         self.timestamps[row] == other.timestamps[other_row]
             && self.line(row) == other.line(other_row)
@@ -200,14 +199,14 @@ impl RowsBuilder {
         }
     }
 
-    /// Begins a row. Its metadata follow by [`RowsBuilder::set_metadata`].
+    /// Starts a row. Add its metadata with [`RowsBuilder::set_metadata`].
     pub fn push(&mut self, timestamp: Timestamp, line: &[u8]) {
         self.timestamps.push(timestamp.0);
         self.lines.extend_from_slice(line);
         self.line_ends.push(u32::try_from(self.lines.len()).expect("a batch of rows holds less than 4 GiB of lines"));
     }
 
-    /// Sets metadata of the row begun last; each name once a row (once pushed, once derived). An empty value is none.
+    /// Sets metadata on the last row. Each name may be set once as pushed and once as derived. Empty values are ignored.
     pub fn set_metadata(&mut self, name: &str, value: &[u8], derived: bool) {
         if value.is_empty() {
             return;
@@ -253,7 +252,6 @@ impl RowsBuilder {
         self.timestamps.len()
     }
 
-    /// Whether no row was pushed.
     pub fn is_empty(&self) -> bool {
         self.timestamps.is_empty()
     }

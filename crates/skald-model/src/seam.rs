@@ -1,4 +1,4 @@
-//! Everything by which a process touches the world, as traits: the real ones live in `skald-runtime`, the simulated ones in `skald-testkit`.
+//! Traits for all access to the outside world. The real implementations are in `skald-runtime`, the simulated ones in `skald-testkit`.
 
 use crate::Timestamp;
 use async_trait::async_trait;
@@ -35,24 +35,24 @@ pub type Job = Box<dyn FnOnce() + Send + 'static>;
 /// Starts background work. Tasks stop when the process does, or earlier by their own means.
 pub trait Spawner: Send + Sync + 'static {
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>);
-    /// Runs a job that blocks on the disk, on a bounded pool of threads for that.
+    /// Runs a job that does blocking disk I/O on a dedicated, bounded thread pool.
     fn spawn_blocking(&self, job: Job);
-    /// Runs a job on a thread of its own, for as long as it likes.
+    /// Runs a job of any length on its own thread.
     fn spawn_thread(&self, name: &'static str, job: Job);
-    /// Starts a task that blocks on the disk all the time, on a thread of its own. A simulation drives it like any other.
+    /// Runs a task that often blocks on the disk on its own thread. A simulation drives it like any other task.
     fn spawn_on_thread(&self, name: &'static str, task: BoxFuture<'static, ()>) {
         self.spawn_thread(name, Box::new(move || futures::executor::block_on(task)));
     }
 }
 
-/// A bounded number of threads for work that needs the processor: compression, search, sorting.
+/// A bounded thread pool for CPU-bound work: compression, search, sorting.
 pub trait CpuPool: Send + Sync + 'static {
     /// Queues a job. Callers bound how many of theirs are queued at a time.
     fn submit(&self, job: Job);
     fn threads(&self) -> usize;
 }
 
-/// Runs `work` on `pool` and gives its result. Dropping the future does not stop work that runs already.
+/// Runs `work` on `pool` and returns its result. Dropping the future does not stop work that has started.
 ///
 /// # Errors
 /// [`Stopped`] when the pool dropped the job, or the job panicked.
@@ -66,11 +66,11 @@ pub async fn run_on_pool<T: Send + 'static>(pool: &dyn CpuPool, work: impl FnOnc
     wait.await.map_err(|_| Stopped)
 }
 
-/// Steps that take about as long as handing work to another thread and its result back.
+/// Number of steps that cost about as much as a round trip to another thread.
 const STEPS_AT_ONCE: usize = 4096;
 
-/// As [`run_on_pool`], but work of few `steps` is done at once, on the caller's thread. A step is what one thing costs that the work looks at, some tens of
-/// nanoseconds.
+/// Like [`run_on_pool`], but runs work with few `steps` inline on the caller's thread. A step is the cost of processing one item, some tens
+/// of nanoseconds.
 ///
 /// # Errors
 /// As [`run_on_pool`].
@@ -106,7 +106,6 @@ pub struct Stopped;
 pub struct DirEntry {
     /// File name, without the directory.
     pub name: String,
-    /// Whether it is a directory.
     pub is_dir: bool,
     /// Bytes, 0 for a directory.
     pub len: u64,
@@ -114,7 +113,7 @@ pub struct DirEntry {
     pub modified: Timestamp,
 }
 
-/// Room on the file system that holds a path.
+/// Size and free space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
     pub total: u64,
@@ -122,14 +121,14 @@ pub struct Space {
     pub free: u64,
 }
 
-/// A file system. Calls block; what is not synced may be lost by a power cut, as on a POSIX system:
-/// the bytes of a file until [`DiskFile::sync`], and the names in a directory until [`Disk::sync_dir`].
+/// A blocking file system with POSIX durability. A power cut can lose a file's bytes until [`DiskFile::sync`], and a directory's entries
+/// until [`Disk::sync_dir`].
 pub trait Disk: Send + Sync + 'static {
-    /// Makes a directory and its parents; no error when it is there.
+    /// Creates a directory and its parents. Succeeds if it already exists.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Makes a new empty file for appending and reading. `AlreadyExists` when there is one.
+    /// Creates an empty file for appending and reading. Fails with `AlreadyExists` if it exists.
     fn create_new(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
-    /// Like [`Disk::create_new`], of a file that only its owner may read, where the system knows such a thing.
+    /// Like [`Disk::create_new`], but readable only by its owner on systems that support that.
     fn create_new_private(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         self.create_new(path)
     }
@@ -144,28 +143,28 @@ pub trait Disk: Send + Sync + 'static {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
-    /// Whether [`Disk::sync_all`] keeps its word on the file system that holds `path`.
+    /// Whether [`Disk::sync_all`] is reliable on the file system that holds `path`.
     fn can_sync_all(&self, _path: &Path) -> bool {
         false
     }
-    /// Makes all files and names durable that were written on the file system that holds `path`, whoever wrote them.
+    /// Makes all writes to the file system that holds `path` durable, including those of other processes.
     fn sync_all(&self, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    /// What a directory holds, sorted by name.
+    /// Lists a directory, sorted by name.
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
     /// Takes an exclusive lock on a file (made if need be) until the guard is dropped. `WouldBlock` when another process has it.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
-    /// Room on the file system that holds `path`.
+    /// Size and free space of the file system that holds `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
-    /// Makes a directory and its parents so that they survive a power cut, also those that a process made which died before it synced them.
+    /// Durably creates a directory and its parents. Also syncs existing ones, which a crashed process may have left unsynced.
     fn create_dir_all_synced(&self, path: &Path) -> io::Result<()> {
         self.create_dir_all(path)?;
         for (steps_up, dir) in path.ancestors().skip(1).enumerate() {
             let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
             match self.sync_dir(dir) {
-                // Above our own directories there may be some that we may not open; those we did not make.
+                // We may lack permission for some ancestors, but then we did not create them.
                 Err(error) if steps_up > 0 && error.kind() == io::ErrorKind::PermissionDenied => break,
                 synced => synced?,
             }
@@ -185,22 +184,21 @@ pub trait Disk: Send + Sync + 'static {
 pub trait DiskFile: Send + Sync {
     /// Writes all of `bytes` at the end. After an error some of them may have been written.
     fn append(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Makes everything appended durable. After an error nothing is known of what was not durable before.
+    /// Makes everything appended durable. After an error, the state of unsynced data is unknown.
     fn sync(&self) -> io::Result<()>;
     fn len(&self) -> io::Result<u64>;
-    /// Whether the file holds nothing.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
     /// Fills `buf` from `offset` on. `UnexpectedEof` when the file ends before.
     fn read_exact_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<()>;
-    /// As [`DiskFile::read_exact_at`], but only if the system has all of it in memory; else `false`, and what `buf` holds is undefined.
+    /// Like [`DiskFile::read_exact_at`], but only from the page cache. On a miss, returns `false` and leaves `buf` unspecified.
     fn read_from_memory(&self, _offset: u64, _buf: &mut [u8]) -> bool {
         false
     }
 }
 
-/// Bytes in both directions.
+/// A bidirectional byte stream.
 pub trait Connection: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin {}
 
 impl<T: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin> Connection for T {}
@@ -215,12 +213,12 @@ pub trait Network: Send + Sync + 'static {
 
 #[async_trait]
 pub trait Listener: Send + Sync + 'static {
-    /// The next connection and who makes it.
+    /// Returns the next connection and its peer address.
     async fn accept(&self) -> io::Result<(Box<dyn Connection>, SocketAddr)>;
     fn local_address(&self) -> io::Result<SocketAddr>;
 }
 
-/// The seams that most parts take, together.
+/// The seams that most components need.
 #[derive(Clone)]
 pub struct Seams {
     pub clock: Arc<dyn Clock>,

@@ -1,7 +1,7 @@
 use crate::{Labels, Rows};
 use std::sync::Arc;
 
-/// Entries of one stream in arrival order, shared and not copied: as they are pushed, logged and followed.
+/// Shared entries of one stream in arrival order, as used for pushes, the WAL and tails.
 #[derive(Debug, Clone)]
 pub struct StreamRows {
     pub labels: Labels,
@@ -14,9 +14,9 @@ impl StreamRows {
     }
 }
 
-/// What memory holds of one stream: the rows of many pushes, joined while they are few.
+/// One stream's rows in memory, from many pushes. Small chunks are merged.
 ///
-/// Chunks follow each other in arrival order; their rows are not sorted by time, and repeated entries are still there.
+/// Chunks are in arrival order. Their rows are not sorted by time or deduplicated.
 #[derive(Debug, Clone)]
 pub struct StreamChunks {
     pub labels: Labels,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TenantId(Arc<str>);
 
-/// Why a text is not a tenant id. The texts are Loki's.
+/// Why a tenant id is invalid. The messages match Loki's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TenantIdError {
     /// Nothing was given.
@@ -14,7 +14,7 @@ pub enum TenantIdError {
     /// More than [`TenantId::LEN_MAX`] bytes.
     #[error("tenant ID is too long: max 150 characters")]
     TooLong,
-    /// `.` or `..`, which would walk out of a folder.
+    /// `.` or `..`, which would allow path traversal.
     #[error("tenant ID is '.' or '..'")]
     UnsafeSegment,
     /// A character outside the allowed set.
@@ -30,7 +30,7 @@ impl TenantId {
     /// Longest id in bytes.
     pub const LEN_MAX: usize = 150;
 
-    /// Checks `id` and takes it.
+    /// Validates `id`.
     ///
     /// # Errors
     /// See [`TenantIdError`].

@@ -6,9 +6,7 @@ use std::time::Duration;
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
-    /// Earliest time that can be said.
     pub const MIN: Timestamp = Timestamp(i64::MIN);
-    /// Latest time that can be said.
     pub const MAX: Timestamp = Timestamp(i64::MAX);
 
     /// From whole seconds, saturating.
@@ -55,7 +53,6 @@ impl TimeRange {
         TimeRange { start, end }
     }
 
-    /// Whether `at` is inside.
     pub fn contains(&self, at: Timestamp) -> bool {
         self.start <= at && at < self.end
     }

@@ -8,16 +8,16 @@ use std::sync::Arc;
 /// Memory is proportional to the values set.
 #[derive(Debug, Clone, Default)]
 pub struct ColumnBuilder {
-    /// Numbers of the rows with a value, once they are few.
+    /// Indexes of the rows with a value, once the column is sparse.
     rows: Option<Vec<u32>>,
-    /// Ends of the values of `rows`; of all rows so far without it.
+    /// End offset of each value in `rows`, or of every row so far if `rows` is `None`.
     ends: Vec<u32>,
     bytes: Vec<u8>,
     present: usize,
 }
 
 impl ColumnBuilder {
-    /// Sets the value of `row`, leaving empty what lies between the last row set and `row`. An empty value is none.
+    /// Sets the value of `row`. Skipped rows stay empty, and an empty value means no value.
     ///
     /// Rows come in ascending order, each once. Panics when there are 4 Gi rows or bytes of values.
     #[inline]
@@ -67,7 +67,7 @@ impl ColumnBuilder {
         self.present == 0
     }
 
-    /// Fills up to `row`, or begins to keep the numbers of rows where that would cost more than a few ends per value.
+    /// Pads up to `row`, or switches to the sparse form if padding would cost more than a few offsets per value.
     #[inline]
     fn reach(&mut self, row: usize) {
         debug_assert!(
@@ -111,7 +111,7 @@ impl ColumnBuilder {
     }
 }
 
-/// Ends of the values of all rows up to the last with a value, from those of the rows `present`.
+/// Expands sparse end offsets to one per row, up to the last row with a value.
 fn all_ends(present: &[u32], ends: &[u32], rows: usize) -> Vec<u32> {
     let (mut all, mut start) = (Vec::with_capacity(rows), 0);
     for (row, end) in present.iter().zip(ends) {
@@ -122,7 +122,7 @@ fn all_ends(present: &[u32], ends: &[u32], rows: usize) -> Vec<u32> {
     all
 }
 
-/// Rows with a value, and the ends of their values, from the ends of all; `present` of them are not empty.
+/// Converts per-row end offsets to sparse row indexes and offsets. `present` is the number of non-empty values.
 pub(super) fn present_ends(all: &[u32], present: usize) -> (Vec<u32>, Vec<u32>) {
     let (mut rows, mut ends, mut start) = (Vec::with_capacity(present), Vec::with_capacity(present), 0);
     for (row, end) in all.iter().enumerate() {
@@ -134,13 +134,13 @@ pub(super) fn present_ends(all: &[u32], present: usize) -> (Vec<u32>, Vec<u32>) 
     (rows, ends)
 }
 
-/// Collects columns by name, pushed and derived ones apart.
+/// Collects columns by name, keeping pushed and derived ones separate.
 #[derive(Debug, Clone, Default)]
 pub struct ColumnsBuilder {
     list: Vec<(Arc<str>, bool, ColumnBuilder)>,
-    /// Places of pushed and of derived names.
+    /// Indexes into `list`, for pushed and for derived names.
     places: [BTreeMap<Arc<str>, usize>; 2],
-    /// The place after the one asked for last: columns usually come in the same order again.
+    /// The index after the last one requested. Columns usually come in the same order each time.
     next: usize,
 }
 
@@ -149,18 +149,17 @@ impl ColumnsBuilder {
         self.list.len()
     }
 
-    /// Whether there is no column.
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// The column of a name, made if need be.
+    /// The column for `name`, created if needed.
     pub fn column(&mut self, name: &Arc<str>, derived: bool) -> &mut ColumnBuilder {
         let at = self.find(name, derived).unwrap_or_else(|| self.add(name.clone(), derived));
         &mut self.list[at].2
     }
 
-    /// The column of a name that may be new as text.
+    /// Like `column`, but takes a `&str` and allocates only for a new name.
     pub fn column_named(&mut self, name: &str, derived: bool) -> &mut ColumnBuilder {
         let at = self.find(name, derived).unwrap_or_else(|| self.add(name.into(), derived));
         &mut self.list[at].2

@@ -84,18 +84,18 @@ impl<'a> Iterator for Present<'a> {
     }
 }
 
-/// Number of values that are not empty, where the first begins at `start`.
+/// Counts the non-empty values. The first value begins at `start`.
 pub(super) fn count(ends: &[u32], start: u32) -> usize {
     let first = ends.first().is_some_and(|end| *end != start);
     usize::from(first) + ends.windows(2).filter(|two| two[0] != two[1]).count()
 }
 
-/// Which columns have a value in which row: looking through the columns of every row costs rows × names, this the values that are present.
+/// An index of the columns that have a value in each row. Iterating with it is linear in the values present, instead of rows × names.
 ///
-/// Cost: four bytes per row, and per value in columns where few rows have one; nothing without such columns.
+/// Memory: four bytes per row and per sparse value, or nothing if no column is sparse.
 #[derive(Debug, Clone, Default)]
 pub struct PresentColumns {
-    /// Columns in which many rows have a value, to be looked at for every row.
+    /// Dense columns, which are checked for every row.
     dense: Vec<u32>,
     /// Where the row's columns end in `sparse`.
     ends: Vec<u32>,
@@ -103,7 +103,7 @@ pub struct PresentColumns {
 }
 
 impl PresentColumns {
-    /// Of all rows. Panics when there are 4 Gi values or more.
+    /// Panics if there are 4 Gi values or more.
     pub fn new(rows: &Rows) -> Self {
         let is_sparse = |at: &u32| matches!(rows.columns()[*at as usize].values, Values::Sparse(_));
         let (sparse_columns, dense): (Vec<u32>, Vec<u32>) = (0..rows.columns().len() as u32).partition(is_sparse);
@@ -117,7 +117,7 @@ impl PresentColumns {
             *count = sum.checked_add(*count).expect("a batch of rows has less than 4 Gi values");
             *count
         });
-        // Each row's end begins at its start, and moves behind every column that is added.
+        // Each row's end starts at its start offset and advances as columns are added.
         ends.pop();
         let mut sparse = vec![0; total as usize];
         for column in &sparse_columns {
@@ -129,18 +129,18 @@ impl PresentColumns {
         PresentColumns { dense, ends, sparse }
     }
 
-    /// Places of the columns in which many rows have a value; a row may have none there.
+    /// Indexes of the dense columns. A given row may have no value in them.
     pub fn dense(&self) -> &[u32] {
         &self.dense
     }
 
-    /// Places of the other columns that have a value in `row`, ascending.
+    /// Indexes of the sparse columns that have a value in `row`, ascending.
     #[inline]
     pub fn sparse(&self, row: usize) -> &[u32] {
         if self.ends.is_empty() { &[] } else { &self.sparse[start_of(&self.ends, row) as usize..self.ends[row] as usize] }
     }
 
-    /// Columns of `columns`, those that this was made of, which have a value in `row`: their places and the values.
+    /// Index and value of each column with a value in `row`. `columns` must be the ones this was built from.
     pub fn values<'a>(&'a self, columns: &'a [Column], row: usize) -> impl Iterator<Item = (usize, &'a [u8])> + Clone {
         let places = self.dense.iter().chain(self.sparse(row)).map(|at| *at as usize);
         places.map(move |at| (at, columns[at].value(row))).filter(|(_, value)| !value.is_empty())

@@ -65,7 +65,7 @@ fn few_values_cost_nothing_for_the_other_rows() {
         assert!(column.heap_bytes() < 128, "{rows:?} take {} bytes", column.heap_bytes());
         assert!(rows.iter().all(|row| column.value(*row) == b"value"));
     }
-    // Rows that come late, and then all have a value, are kept as a bound each.
+    // A column that starts empty and then becomes dense uses the plain form.
     let late: Vec<usize> = (1000..9000).collect();
     assert!(matches!(column(&late, 9000).values, Values::Plain { .. }));
 }
@@ -88,7 +88,7 @@ fn a_row_past_the_end_panics_though_few_have_a_value() {
     builder.finish("n".into(), false, 100).value(100);
 }
 
-/// Values of which some, or next to none, are present, in stretches.
+/// Runs of dense and nearly empty values.
 fn values() -> impl Strategy<Value = Vec<Vec<u8>>> {
     let stretch = prop_oneof![
         (0usize..60).prop_map(|len| vec![Vec::new(); len]),
@@ -158,7 +158,7 @@ proptest! {
     }
 }
 
-/// Rows with a metadata name per list of rows and values; of two values for a row the first stays.
+/// Builds one metadata column per list of `(row, value)`. The first value for a row wins.
 fn rows_of(columns: &[Vec<(usize, String)>], len: usize) -> Rows {
     let mut builder = RowsBuilder::default();
     for row in 0..len {
