@@ -19,17 +19,17 @@ pub struct Fragment {
     pub query: FragmentQuery,
     /// Number of the range aggregation in the query.
     pub leaf: u32,
-    /// Describes the caller's plan. A querier that plans otherwise refuses the fragment.
+    /// Describes the caller's plan. A querier with a different plan refuses the fragment.
     pub signature: String,
-    /// Count in all windows that see these times, not only in those of the query.
+    /// Count in all windows that overlap these times, not just the query's.
     pub around: Option<(Timestamp, Timestamp)>,
     pub object: String,
     pub object_size: u64,
-    /// Block by block.
+    /// Grouped by block.
     pub runs: Vec<FragmentRun>,
 }
 
-/// A query with all that its plan depends on, the clock too.
+/// A query and everything its plan depends on, including the current time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FragmentQuery {
     pub text: String,
@@ -50,7 +50,7 @@ pub struct FragmentRun {
     pub keep: Option<Vec<u32>>,
 }
 
-/// An encoded state, and what was read for it.
+/// An encoded state and its read statistics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountedFragment {
     pub state: Bytes,

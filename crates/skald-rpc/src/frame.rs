@@ -2,10 +2,10 @@ use bytes::Bytes;
 use std::io::{self, Read};
 use std::sync::{Arc, OnceLock};
 
-/// The fastest level but for those that leave half of the gain.
+/// The fastest useful zstd level. Faster ones lose half of the savings.
 const LEVEL: i32 = 1;
 
-/// Rows of a push as they are sent and logged. Clones share its compressed form, which is made when somebody needs it.
+/// A push's rows, encoded for the wire and the WAL. The compressed form is computed lazily and shared between clones.
 #[derive(Debug, Clone)]
 pub struct Frame {
     pub bytes: Bytes,
@@ -23,7 +23,7 @@ impl Frame {
     }
 }
 
-/// The frame that was compressed, unless it has more than `max` bytes.
+/// Decompresses a frame. Fails if it exceeds `max` bytes.
 pub(crate) fn decompress(compressed: &[u8], max: usize) -> io::Result<Bytes> {
     let mut bytes = Vec::new();
     zstd::Decoder::with_buffer(compressed)?.take(max as u64 + 1).read_to_end(&mut bytes)?;

@@ -1,7 +1,7 @@
-//! Calls of an ingester in another process, as `proto/skald/v1/ingester.proto` says: [`ingester_routes`] takes them for any ingester, [`IngesterClient`] makes
-//! them and is an ingester itself.
+//! The gRPC transport for ingesters, defined in `proto/skald/v1/ingester.proto`. [`ingester_routes`] serves any ingester, and
+//! [`IngesterClient`] implements the ingester trait by calling a remote one.
 //!
-//! Pushes are compressed where a cluster has zones: between these traffic costs more than processor time. Answers are not.
+//! Pushes are compressed in clusters with zones, since traffic between zones costs more than CPU time. Responses are not compressed.
 
 mod channel;
 mod client;
@@ -16,18 +16,18 @@ pub use client::{CallSettings, IngesterClient};
 pub use fragments::{FragmentClient, fragment_routes};
 pub use server::ingester_routes;
 
-/// Version of the contract that is answered here, and the lowest that answers what is asked here.
+/// The protocol version we serve, and the minimum version that our requests need.
 const VERSION: u64 = 2;
 const VERSION_NEEDED: u64 = 1;
-/// The lowest that takes compressed pushes.
+/// The minimum version that accepts compressed pushes.
 const VERSION_COMPRESSED: u64 = 2;
 
-/// With a request: the lowest version that may answer it.
+/// Request header: the minimum server version.
 const NEEDS_VERSION: &str = "skald-needs-version";
-/// With an answer: the version of who gives it.
+/// Response header: the server's version.
 const HAS_VERSION: &str = "skald-version";
-/// With requests and answers: the highest number of the ring's views that the sender knows.
+/// Request and response header: the highest ring view number known to the sender.
 const VIEW: &str = "skald-view";
 
-/// About the most bytes of rows, or of an object, that are sent as one message; only a single row may take more.
+/// Approximate limit on row or object bytes per message. Only a single row may exceed it.
 const PIECE_BYTES: usize = 2 << 20;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// One ingester, as seen from another service, or all those of a cluster: together they look like one.
+/// One ingester as seen from another service, or all ingesters of a cluster acting as one.
 #[async_trait]
 pub trait Ingester: Send + Sync + 'static {
     /// Appends `batch` to the tenant's streams and returns once it is fsynced in the WAL.
@@ -17,35 +17,35 @@ pub trait Ingester: Send + Sync + 'static {
     /// If the caller stops waiting it may still be appended; retrying is safe, exact duplicates are one entry.
     ///
     /// # Errors
-    /// [`PushError::Refused`] when some streams or entries were refused; everything else of the batch is durable then.
+    /// [`PushError::Refused`] if some streams or entries were refused. The rest of the batch is durable.
     async fn push(&self, tenant: &TenantId, batch: PushBatch) -> Result<Durability, PushError>;
 
-    /// What memory holds of the tenant's streams, and which generations that covers.
+    /// Returns the tenant's matching rows in memory, and the generations they cover.
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError>;
 
-    /// Follows the tenant's streams: every entry that is acknowledged after this returned comes, in the order of acknowledgement, or is counted as
-    /// missed. What was acknowledged before is in the answer to a `select` that begins now; some entries may be in both.
+    /// Tails the tenant's streams. Every entry acknowledged after this returns is delivered in acknowledgement order or counted as missed.
+    /// Earlier entries are covered by a `select` started afterwards; some may appear in both.
     ///
     /// A reader that falls behind never slows pushes. Dropping the stream ends it.
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError>;
 
-    /// Parts of a data object that waits to be uploaded; [`Covered::objects`] names these.
+    /// Reads ranges of a data object in the upload queue. [`Covered::objects`] names these objects.
     async fn read(&self, object: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, ReadFailure>;
 }
 
-/// Validated, normalised entries of one tenant, with derived metadata: nothing is left to decide but the out-of-order window and limits on streams.
+/// Validated, normalised entries of one tenant, with derived metadata. Only the out-of-order window and stream limits remain to be checked.
 #[derive(Debug, Clone, Default)]
 pub struct PushBatch {
     /// Each label set at most once.
     pub streams: Vec<StreamRows>,
-    /// The frame with these rows, where somebody has made it: it is sent and logged as it is.
+    /// The rows' encoded frame, if already built. It is sent and written to the WAL unchanged.
     pub frame: Option<Frame>,
-    /// In a cluster, by which view of the ring it was sent where.
+    /// In a cluster, the ring view and the replicas that the sender used.
     pub placed: Option<Placement>,
 }
 
 impl PushBatch {
-    /// Of no cluster.
+    /// A batch without a placement.
     pub fn new(streams: Vec<StreamRows>) -> Self {
         PushBatch { streams, ..PushBatch::default() }
     }
@@ -56,65 +56,66 @@ impl PushBatch {
 pub struct Placement {
     /// Number of the view.
     pub view: u64,
-    /// Disks of the members that are asked to keep it. One that knows a disk among them to be lost refuses the push.
+    /// Disks of the target replicas. A member refuses the push if it knows that one of them is lost.
     pub disks: Vec<DiskId>,
 }
 
-/// On how many disks a push is known to be fsynced.
+/// The number of disks on which a push is known to be fsynced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Durability {
-    /// Of the entry with the fewest copies.
+    /// The minimum over all entries.
     pub synced: usize,
-    /// Copies that each entry is to get in all.
+    /// The replication factor.
     pub copies: usize,
 }
 
 impl Durability {
-    /// That of a single ingester.
+    /// The durability of a single ingester.
     pub const ONE: Durability = Durability { synced: 1, copies: 1 };
 }
 
-/// Which rows of memory are asked for. Plain data, as all requests are: it can go to another process.
+/// A request for rows in memory. Like all requests it is plain data, so it can be sent to another process.
 #[derive(Debug, Clone)]
 pub struct SelectRequest {
-    /// LogQL selectors; streams that any of them matches are asked for.
+    /// LogQL selectors. Streams that match any of them are returned.
     pub selectors: Vec<String>,
     /// LogQL such as `|= "a" != "b"`; entries whose lines do not pass may be left out.
     pub line_filters: String,
-    /// Chunks of rows that have no entry in this range are left out; what comes may reach beyond it.
+    /// Chunks with no entry in this range are skipped. Returned chunks may extend beyond it.
     pub range: TimeRange,
-    /// Leave the rows out; only the streams are asked for.
+    /// Return only the streams, without rows.
     pub labels_only: bool,
-    /// Name the data objects that were flushed lately: for readers that do not share the catalogue of the ingester.
+    /// Also list recently flushed data objects, for readers that do not share the ingester's catalogue.
     pub with_objects: bool,
-    /// Bytes of rows that the caller has room for, where they are copied for it.
+    /// The caller's memory budget in bytes, if rows have to be copied for it.
     pub room: u64,
-    /// How long the caller waits for the whole answer, if not for ever.
+    /// Timeout for the whole response, if any.
     pub time_left: Option<Duration>,
-    /// Says how each ingester answered, where several are asked. It stays in this process.
+    /// Collects each ingester's outcome when several are queried. Not sent over the wire.
     pub replies: Replies,
 }
 
-/// What memory holds. What it covers is known first, then the rows come piece by piece; in one process they are shared, and all at hand.
+/// Rows from memory. The coverage is known up front and the rows follow as a stream. Within one process they are shared and available
+/// immediately.
 pub struct Selected {
-    /// By ingester, what must not be read beside `rows`, or has to be.
+    /// Per ingester, which objects to skip and which to read in addition to `rows`.
     pub covered: Vec<Covered>,
-    /// What may be missing, as texts for the reader of an answer. Empty where every acknowledged entry is in `rows`, or in a data object that is named or was
-    /// stored before.
+    /// User-facing warnings about possibly missing data. Empty if every acknowledged entry is in `rows`, in a listed data object, or in one
+    /// stored earlier.
     pub missing: Vec<String>,
-    /// After an error nothing is known of what is missing: the answer is void.
+    /// An error invalidates the whole response, because we cannot tell what is missing.
     pub rows: BoxStream<'static, Result<SelectedRows, SelectError>>,
 }
 
-/// What one ingester's answer stands for.
+/// The data that one ingester's response covers.
 #[derive(Debug, Clone)]
 pub struct Covered {
     pub disk: DiskId,
-    /// Parts of generations whose rows are all in the answer: data objects flushed from them must not be read beside it.
+    /// Generation parts that the response fully covers. Readers must skip the data objects flushed from them.
     pub generations: Vec<GenerationPart>,
     /// If asked for, the tenant's data objects that it flushed within `reaches_back` and that may have rows in the range.
     pub objects: Vec<FlushedObject>,
-    /// Who has listed the store longer ago has to list it again: what was stored in between may not be among `objects`.
+    /// A store listing older than this must be refreshed, because `objects` may lack objects stored since.
     pub reaches_back: Duration,
 }
 
@@ -130,14 +131,14 @@ pub struct FlushedObject {
 /// Rows of one part of a generation. Its place in arrival order decides between equal entries.
 #[derive(Debug, Clone)]
 pub struct SelectedRows {
-    /// Of the ingester that holds them.
+    /// The disk of the ingester that holds them.
     pub disk: DiskId,
     pub generation: GenerationPart,
-    /// Each stream of the part once in all pieces, with all of its chunks.
+    /// Each stream of the part appears in only one piece, with all its chunks.
     pub streams: Vec<StreamChunks>,
 }
 
-/// One stream, or some entries of it, that an ingester would not take.
+/// A stream, or some of its entries, that an ingester refused.
 #[derive(Debug, Clone)]
 pub struct Refusal {
     /// What the caller can do about it: [`ErrorKind::InvalidInput`] or [`ErrorKind::LimitExceeded`].
@@ -146,9 +147,9 @@ pub struct Refusal {
     pub reason: &'static str,
     /// Text for the client.
     pub message: String,
-    /// The stream; all of the batch where there is none.
+    /// The stream, or `None` for the whole batch.
     pub stream: Option<Labels>,
-    /// Numbers of the entries among those of the stream in the push; all where there is none.
+    /// Indexes of the refused entries within the pushed stream. Empty means all.
     pub rows: Vec<u32>,
     pub entries: usize,
     pub bytes: usize,
@@ -169,13 +170,12 @@ pub enum PushError {
 }
 
 impl PushError {
-    /// Refuses all of a push that is larger than can be sent, or logged.
+    /// Refuses a whole push that is too large to send or to write to the WAL.
     pub fn too_large(message: String, entries: usize, bytes: usize) -> Self {
         let (kind, reason, rows) = (ErrorKind::TooLarge, "request_body_too_large", Vec::new());
         Self::Refused(vec![Refusal { kind, reason, message, stream: None, rows, entries, bytes }])
     }
 
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Refused(refusals) => refusals.last().map_or(ErrorKind::InvalidInput, |refusal| refusal.kind),
@@ -188,22 +188,21 @@ impl PushError {
 /// Why an ingester did not answer.
 #[derive(Debug, thiserror::Error)]
 pub enum SelectError {
-    /// Not ready or shutting down; what memory holds is not known.
+    /// Not ready or shutting down; the contents of memory are unknown.
     #[error("{0}")]
     Unavailable(String),
-    /// A text of the request is no selector.
+    /// A selector in the request is invalid.
     #[error("{0}")]
     Selector(String),
-    /// The rows take more than the caller has room for.
+    /// The rows exceed the caller's memory budget.
     #[error("what the ingesters hold is larger than there is memory for")]
     NoRoom,
-    /// It took longer than the caller waits.
+    /// The caller's deadline passed.
     #[error("the ingester did not answer in time")]
     TimedOut,
 }
 
 impl SelectError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Unavailable(_) => ErrorKind::Unavailable,
@@ -213,10 +212,10 @@ impl SelectError {
     }
 }
 
-/// Why an ingester did not give a part of an object.
+/// Why reading a queued object from an ingester failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadFailure {
-    /// It no longer waits there: it was uploaded, or removed.
+    /// The object has left the queue: it was uploaded or removed.
     #[error("data object '{0}' is not in the queue of the ingester")]
     Gone(String),
     #[error("{0}")]
@@ -224,7 +223,6 @@ pub enum ReadFailure {
 }
 
 impl ReadFailure {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Gone(_) => ErrorKind::NotFound,

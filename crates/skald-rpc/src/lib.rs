@@ -1,4 +1,4 @@
-//! What the services say to each other: the service traits, the way of their calls over gRPC, and the one table from error kind to status.
+//! Communication between services: the service traits, their gRPC transport, and the mapping from error kinds to status codes.
 
 mod fragment;
 mod frame;

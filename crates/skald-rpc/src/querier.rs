@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 /// A querier, as the ruler sees it. Answers are complete: one that may lack entries is an error.
 #[async_trait]
 pub trait Querier: Send + Sync + 'static {
-    /// Evaluates metric queries at one instant, and gives one result for each, in order. They may share their scans, and each fails on its own.
+    /// Evaluates instant metric queries and returns their results in order. They may share scans, but fail independently.
     async fn evaluate(&self, tenant: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, Unanswered>>;
 
     /// The newest `limit` lines of a log query, oldest first.
@@ -15,7 +15,7 @@ pub trait Querier: Send + Sync + 'static {
     async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, Unanswered>;
 }
 
-/// LogQL, and what the query log says about its origin.
+/// A LogQL query, with tags that identify its origin in the query log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TaggedQuery {
     pub text: String,

@@ -3,10 +3,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Replies that are remembered.
+/// Maximum recorded replies.
 const REPLIES_MAX: usize = 1000;
 
-/// How single ingesters answered. A cheap handle: whoever asks several writes, and whoever asked that one reads.
+/// The outcomes of calls to individual ingesters. A cheap handle, written by the fan-out and read by its caller.
 #[derive(Debug, Clone, Default)]
 pub struct Replies(Arc<Mutex<Vec<Reply>>>);
 
@@ -19,17 +19,17 @@ pub struct Reply {
     pub came: Came,
 }
 
-/// What came of a question.
+/// The outcome of a query to one ingester.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Came {
     Rows(u64),
     Failure,
-    /// Nothing, until nobody waited any longer.
+    /// No response before the caller stopped waiting.
     Nothing,
 }
 
 impl Replies {
-    /// Notes a reply, unless there are a thousand.
+    /// Records a reply, up to `REPLIES_MAX`.
     pub fn add(&self, reply: Reply) {
         let mut replies = self.0.lock();
         if replies.len() < REPLIES_MAX {
@@ -37,7 +37,7 @@ impl Replies {
         }
     }
 
-    /// Those so far, the slowest first.
+    /// The replies so far, slowest first.
     pub fn slowest_first(&self) -> Vec<Reply> {
         let mut replies = self.0.lock().clone();
         replies.sort_by_key(|reply| std::cmp::Reverse(reply.took));

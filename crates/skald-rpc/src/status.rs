@@ -1,7 +1,7 @@
 use http::StatusCode;
 use skald_model::ErrorKind;
 
-/// For the ways back. Where two kinds have one number, the first is meant.
+/// For the reverse lookups. If two kinds share a code, the first wins.
 const KINDS: [ErrorKind; 10] = [
     ErrorKind::InvalidInput,
     ErrorKind::TooLarge,
@@ -46,12 +46,12 @@ pub fn grpc_code(kind: ErrorKind) -> i32 {
     }
 }
 
-/// The kind to which [`http_status`] gives this status.
+/// Inverse of [`http_status`].
 pub(crate) fn kind_of_http(status: u32) -> Option<ErrorKind> {
     KINDS.into_iter().find(|kind| u32::from(http_status(*kind).as_u16()) == status)
 }
 
-/// The kind to which [`grpc_code`] gives this code.
+/// Inverse of [`grpc_code`].
 pub(crate) fn kind_of_grpc(code: i32) -> Option<ErrorKind> {
     KINDS.into_iter().find(|kind| grpc_code(*kind) == code)
 }

@@ -1,7 +1,7 @@
 use futures::stream::BoxStream;
 use skald_model::{ErrorKind, Labels, Rows, StreamRows, Timestamp};
 
-/// Most entries that [`Missed`] names.
+/// Maximum entries that [`Missed`] lists individually.
 pub const MISSED_NAMED_MAX: usize = 1000;
 
 #[derive(Debug, Clone)]
@@ -17,7 +17,7 @@ pub type TailStream = BoxStream<'static, Result<TailBatch, TailError>>;
 pub struct TailBatch {
     /// In the order of acknowledgement; a stream may come several times.
     pub rows: Vec<StreamRows>,
-    /// What is missing among and behind these, because the reader was too slow.
+    /// Entries dropped between and after these because the reader was too slow.
     pub missed: Missed,
 }
 
@@ -69,19 +69,18 @@ impl Missed {
     }
 }
 
-/// Why an ingester's entries cannot be followed, or not any longer.
+/// Why a tail could not start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
-    /// Not ready, shutting down, or out of reach.
+    /// Not ready, shutting down, or unreachable.
     #[error("{0}")]
     Unavailable(String),
-    /// The text of the request is no selector.
+    /// The selector is invalid.
     #[error("{0}")]
     Selector(String),
 }
 
 impl TailError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Unavailable(_) => ErrorKind::Unavailable,

@@ -1,4 +1,4 @@
-//! Traces across processes: the headers by which a call says what it is part of.
+//! Propagates trace context between processes.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use opentelemetry::propagation::{Injector, TextMapPropagator};
@@ -6,7 +6,7 @@ use opentelemetry_sdk::propagation::TraceContextPropagator;
 use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-/// Says in the head of a request that it is part of the current span. Where that is not traced, nothing is said.
+/// Adds the current span's trace context to request headers. Does nothing if the span is disabled.
 pub fn put_trace(headers: &mut HeaderMap) {
     let span = Span::current();
     if !span.is_disabled() {
@@ -18,7 +18,7 @@ struct Headers<'a>(&'a mut HeaderMap);
 
 impl Injector for Headers<'_> {
     fn set(&mut self, name: &str, value: String) {
-        // The names are those of the standard, and the state of a trace came in a header too.
+        // Should not fail: the names are standard, and the trace state came from a header.
         if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
             self.0.insert(name, value);
         }

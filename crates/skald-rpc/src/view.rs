@@ -1,6 +1,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Numbers of the ring's views, as far as this process knows them. One for all of its calls, in both directions.
+/// The ring view numbers that this process knows. Shared by all its incoming and outgoing calls.
 #[derive(Debug, Default)]
 pub struct ViewNumbers {
     known: AtomicU64,
@@ -8,14 +8,14 @@ pub struct ViewNumbers {
 }
 
 impl ViewNumbers {
-    /// The view that this process goes by; 0 before it has one.
+    /// The view that this process uses, or 0 before it has one.
     pub fn known(&self) -> u64 {
         self.known.load(Ordering::SeqCst)
     }
 
-    /// Goes by view `number` from now on.
+    /// Switches to view `number`.
     pub fn set_known(&self, number: u64) {
-        // A lower one is of a ring that began anew: what was heard is of the one before.
+        // A lower number means that the ring was reset, so numbers heard earlier no longer apply.
         if self.known.swap(number, Ordering::SeqCst) > number {
             self.heard.store(number, Ordering::SeqCst);
         }

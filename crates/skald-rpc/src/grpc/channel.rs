@@ -11,15 +11,15 @@ use std::time::Duration;
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-/// Longest that a connection may take to be made, and that calls wait for it.
+/// Timeout for connecting, and for calls waiting on the connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Silence after which the other side is asked whether it is still there, and how long its answer may take before all calls of it fail.
+/// Idle time before a keepalive ping, and how long to wait for the reply before failing all calls to that peer.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(4);
-/// Room for the texts of errors, which stand among the headers.
+/// Leaves room for error messages, which travel in headers.
 const HEADER_BYTES_MAX: u32 = 64 << 10;
-/// Bytes of an answer that come before they are read. All answers of a connection share a window too: it is the largest that there is, since one that is full of
-/// what nobody reads yet would stop all other calls.
+/// Flow control window per response. The connection's shared window is set to the maximum, because filling it with unread data would stall
+/// all other calls.
 const ANSWER_WINDOW: u32 = 2 << 20;
 const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 
@@ -28,7 +28,7 @@ const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 #[error("address '{0}' is not of the form host:port")]
 pub struct InvalidAddress(pub String);
 
-/// A connection to `address`, a `host:port`, that is made when it is needed, and again when it broke.
+/// A channel to `address` (`host:port`) that connects lazily and reconnects after failures.
 pub(super) fn channel(address: &str, seams: &Seams) -> Result<Channel, InvalidAddress> {
     let invalid = || InvalidAddress(address.to_owned());
     let uri: Uri = format!("http://{address}").parse().map_err(|_| invalid())?;
@@ -49,7 +49,7 @@ pub(super) fn channel(address: &str, seams: &Seams) -> Result<Channel, InvalidAd
     Ok(endpoint.connect_with_connector_lazy(connector))
 }
 
-/// Completes when a caller waits no longer.
+/// Completes at the caller's deadline.
 pub(super) type Timer = BoxFuture<'static, ()>;
 
 pub(super) fn timer(clock: &dyn Clock, time_left: Option<Duration>) -> Timer {
@@ -57,7 +57,7 @@ pub(super) fn timer(clock: &dyn Clock, time_left: Option<Duration>) -> Timer {
 }
 
 pub(super) async fn in_time<T>(timer: &mut Timer, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-    // The timer is looked at first: the library has one for the same time, and says something else then.
+    // Poll our timer first. tonic has one with the same deadline but reports a different error.
     match select(timer, pin!(work)).await {
         Either::Left(_) => Err(Status::deadline_exceeded("no answer in time")),
         Either::Right((done, _)) => done,

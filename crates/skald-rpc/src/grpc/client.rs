@@ -24,21 +24,21 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Larger messages are damaged. Answers come in small pieces, but a piece has at least a row, and a row may be as large as a push.
+/// Larger messages count as damaged. Responses come in small pieces, but a piece holds at least one row, which can be as large as a push.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
 
-/// Bounds of the calls of one process.
+/// Limits on a process's outgoing calls.
 #[derive(Debug, Clone, Copy)]
 pub struct CallSettings {
-    /// Longest that a push, a read, or the beginning of a tail may take.
+    /// Timeout for a push, a read, or starting a tail.
     pub timeout: Duration,
-    /// Largest push as it is sent, about the size of its entries. The ingester's own limit counts too.
+    /// Maximum encoded push size, roughly the size of its entries. The ingester's own limit also applies.
     pub push_bytes_max: usize,
-    /// Whether pushes are compressed, for ingesters that take it.
+    /// Whether to compress pushes to ingesters that support it.
     pub compress: bool,
 }
 
-/// An ingester in another process, over one connection that is made when it is needed, and again when it broke.
+/// A remote ingester. Uses one connection, opened lazily and reopened after failures.
 #[derive(Clone)]
 pub struct IngesterClient {
     address: Arc<str>,
@@ -46,12 +46,12 @@ pub struct IngesterClient {
     views: Arc<ViewNumbers>,
     settings: CallSettings,
     clock: Arc<dyn Clock>,
-    /// Of the ingester, as it said last; 0 before.
+    /// The protocol version that the ingester last reported, initially 0.
     version: Arc<AtomicU64>,
 }
 
 impl IngesterClient {
-    /// For the ingester at `address`, a `host:port`. Connects by the network of `seams` at the first call.
+    /// A client for the ingester at `address` (`host:port`). Connects through the network in `seams` on the first call.
     ///
     /// # Errors
     /// [`InvalidAddress`]
@@ -60,7 +60,7 @@ impl IngesterClient {
         Ok(IngesterClient { address: address.into(), calls, views, settings, clock: seams.clock.clone(), version: Arc::default() })
     }
 
-    /// A request with the numbers that go with each, and what trace it is part of.
+    /// Builds a request with the version, view and trace headers.
     fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         request.metadata_mut().insert(NEEDS_VERSION, MetadataValue::from(VERSION_NEEDED));
@@ -69,7 +69,7 @@ impl IngesterClient {
         request
     }
 
-    /// The answer to `call`, if it comes before `timer` runs out. Connecting counts, which the timeouts of the library leave out.
+    /// Waits for `call` until `timer` expires. Unlike tonic's timeouts, this includes the time to connect.
     async fn answer<T>(&self, timer: &mut Timer, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Failed> {
         let answered = in_time(timer, call).await;
         self.hear(answered.as_ref().map_or_else(Status::metadata, Response::metadata));
@@ -116,7 +116,7 @@ impl IngesterClient {
         Failed::new(&self.address, &status.into())
     }
 
-    /// The rows behind the first message of an answer.
+    /// Streams the rows that follow the first message of a response.
     fn rows(&self, tenant: TenantId, disk: DiskId, messages: Streaming<wire::SelectResponse>, timer: Timer) -> RowStream {
         let client = self.clone();
         let rows = try_unfold((messages, timer, Joined::new(disk)), move |(mut messages, mut timer, mut joined)| {
@@ -135,7 +135,7 @@ impl IngesterClient {
 
 type RowStream = BoxStream<'static, Result<SelectedRows, SelectError>>;
 
-/// As an ingester refuses a push that no record of its log can hold.
+/// The same error that an ingester returns for a push too large for a WAL record.
 fn too_large(batch: &PushBatch, message: String) -> PushError {
     let (entries, bytes) =
         batch.streams.iter().fold((0, 0), |(entries, bytes), StreamRows { rows, .. }| (entries + rows.len(), bytes + rows.pushed_bytes()));

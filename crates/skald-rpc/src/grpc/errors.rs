@@ -1,4 +1,4 @@
-//! Errors as statuses of calls, and back.
+//! Converts errors to and from gRPC statuses.
 
 use super::values::Damaged;
 use crate::status::kind_of_grpc;
@@ -8,7 +8,7 @@ use std::error::Error;
 use std::sync::Arc;
 use tonic::{Code, Status};
 
-/// Most bytes of a text that are sent: it stands among the headers, in which some bytes take three.
+/// Maximum error message length. It travels in a header, where escaping can triple a byte.
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
 fn status(kind: ErrorKind, mut text: String) -> Status {
@@ -22,7 +22,7 @@ impl From<Damaged> for Status {
     }
 }
 
-/// Refusals are no error of the call, and no matter of this function.
+/// Refusals do not fail the call and are handled elsewhere.
 pub(super) fn put_push_error(error: &PushError) -> Status {
     let text = match error {
         PushError::Wal(cause) => chain(&**cause),
@@ -51,10 +51,10 @@ fn chain(error: &dyn Error) -> String {
     texts.join(": ")
 }
 
-/// Why a call had no answer, or none that makes sense.
+/// Why a call got no valid response.
 pub(super) struct Failed {
     pub(super) kind: ErrorKind,
-    /// What the ingester said, or what became of the call.
+    /// The ingester's message, or the transport error.
     pub(super) text: String,
 }
 
@@ -62,17 +62,17 @@ impl Failed {
     /// A call of the ingester at `address` that ended with `status`.
     pub(super) fn new(address: &str, status: &Status) -> Self {
         if let Some(cause) = status.source() {
-            // Nothing that the ingester said.
+            // A transport error, not a status from the ingester.
             return Failed { kind: ErrorKind::Unavailable, text: format!("ingester {address}: {}", chain(cause)) };
         }
         let kind = match status.code() {
-            // What the library says of a message above its limit.
+            // tonic's code for an oversized message.
             Code::OutOfRange => ErrorKind::TooLarge,
             code => kind_of_grpc(code as i32).unwrap_or(ErrorKind::Unavailable),
         };
         let text = match kind {
             ErrorKind::InvalidInput | ErrorKind::NotFound | ErrorKind::Internal | ErrorKind::Unavailable => status.message().to_owned(),
-            // None that the contract's calls end with by themselves.
+            // Our handlers do not return these codes themselves.
             _ => format!("ingester {address}: {}", status.message()),
         };
         Failed { kind, text }

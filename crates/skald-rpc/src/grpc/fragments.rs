@@ -1,4 +1,4 @@
-//! Calls between queriers, as `proto/skald/v1/fragment.proto` says.
+//! Calls between queriers, defined in `proto/skald/v1/fragment.proto`.
 
 use super::channel::{InvalidAddress, channel, in_time, timer};
 use super::server::{tenant, time_left};
@@ -17,10 +17,10 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tower::ServiceExt;
 
-/// Largest fragment and largest state that travel.
+/// Size limit for fragments and states on the wire.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// The calls of `counter`, for a gRPC port.
+/// gRPC routes that serve `counter`.
 pub fn fragment_routes(counter: Arc<dyn FragmentCounter>) -> Router {
     let service = FragmentsServer::new(Adapter(counter)).max_decoding_message_size(MESSAGE_BYTES_MAX);
     let service = service.map_request(|request: axum::extract::Request| request.map(tonic::body::Body::new));

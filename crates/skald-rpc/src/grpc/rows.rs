@@ -1,4 +1,4 @@
-//! Rows in messages of a bounded size, and back.
+//! Splits rows into messages of bounded size and reassembles them.
 
 use super::PIECE_BYTES;
 use super::values::{Damaged, labels, missed, part, put_labels, put_missed, put_part};
@@ -12,12 +12,12 @@ use std::collections::HashSet;
 use std::iter::Peekable;
 use std::sync::Arc;
 
-/// Bytes that rows take in a frame, about. What is in few rows of a column takes a byte in each of them.
+/// Approximate size of `rows` in a frame, where even a sparse column takes a byte for every row.
 fn frame_bytes(rows: &Rows) -> usize {
     rows.heap_bytes() + rows.len() * rows.columns().len()
 }
 
-/// Appends `rows` to `pieces` in their order, in as many as it takes for each to fit into a message.
+/// Splits `rows` into message-sized pieces and appends them in order.
 fn cut(rows: Arc<Rows>, pieces: &mut Vec<Arc<Rows>>) {
     if rows.len() <= 1 || frame_bytes(&rows) <= PIECE_BYTES {
         pieces.extend((!rows.is_empty()).then_some(rows));
@@ -32,7 +32,7 @@ fn cut(rows: Arc<Rows>, pieces: &mut Vec<Arc<Rows>>) {
 struct Piece {
     labels: Labels,
     rows: Option<Arc<Rows>>,
-    /// Whether the next piece is of the same stream.
+    /// Whether the next piece continues this stream.
     goes_on: bool,
 }
 
@@ -53,7 +53,7 @@ fn pieces(stream: StreamChunks) -> Vec<Piece> {
     }
 }
 
-/// The next of `items` that fit into a message together, and at least one while there are any.
+/// Takes as many `items` as fit into one message, but at least one if any are left.
 fn next_fitting<T>(items: &mut Peekable<impl Iterator<Item = T>>, bytes: impl Fn(&T) -> usize) -> Vec<T> {
     let mut room = PIECE_BYTES;
     let mut taken = Vec::new();
@@ -64,7 +64,7 @@ fn next_fitting<T>(items: &mut Peekable<impl Iterator<Item = T>>, bytes: impl Fn
     taken
 }
 
-/// The messages with `selected`, each made when it is asked for.
+/// Lazily encodes `selected` as messages.
 pub(super) fn select_responses(tenant: TenantId, selected: SelectedRows) -> impl Iterator<Item = wire::SelectResponse> + Send {
     let mut pieces = selected.streams.into_iter().flat_map(pieces).peekable();
     std::iter::from_fn(move || {
@@ -90,7 +90,7 @@ fn select_response(tenant: &TenantId, generation: GenerationPart, pieces: &[Piec
     wire::SelectResponse { generation: Some(put_part(generation)), frame, goes_on, streams, ..Default::default() }
 }
 
-/// Puts the streams of an answer together again.
+/// Reassembles the streams of a response.
 pub(super) struct Joined {
     disk: DiskId,
     /// The last stream so far, if more of it follows.
@@ -98,12 +98,12 @@ pub(super) struct Joined {
 }
 
 impl Joined {
-    /// Of the ingester with this disk.
+    /// `disk` identifies the responding ingester.
     pub(super) fn new(disk: DiskId) -> Self {
         Joined { disk, open: None }
     }
 
-    /// The streams of which all rows are there now.
+    /// Adds a message and returns the streams that are now complete.
     pub(super) fn add(&mut self, tenant: &TenantId, response: wire::SelectResponse) -> Result<SelectedRows, Damaged> {
         let generation = response.generation.map(part).ok_or_else(|| Damaged("rows without a generation".to_owned()))?;
         let mut streams = Vec::with_capacity(response.streams.len());
@@ -125,13 +125,13 @@ impl Joined {
         Ok(SelectedRows { disk: self.disk, generation, streams })
     }
 
-    /// Whether nothing more has to come.
+    /// Whether the last stream is complete.
     pub(super) fn is_whole(&self) -> bool {
         self.open.is_none()
     }
 }
 
-/// The rows of a frame that has to be the tenant's.
+/// Decodes a frame and checks that it belongs to `tenant`.
 fn frame_of(tenant: &TenantId, frame: Bytes) -> Result<Vec<(Labels, Rows)>, Damaged> {
     let (owner, streams) = decode_frame(frame).map_err(|error| Damaged(error.to_string()))?;
     if owner != *tenant {
@@ -140,7 +140,7 @@ fn frame_of(tenant: &TenantId, frame: Bytes) -> Result<Vec<(Labels, Rows)>, Dama
     Ok(streams)
 }
 
-/// The messages with `batch`, each made when it is asked for. What was missed is in the last.
+/// Lazily encodes `batch` as messages. The last one reports the missed entries.
 pub(super) fn tail_responses(tenant: TenantId, batch: TailBatch) -> impl Iterator<Item = wire::TailResponse> + Send {
     let in_pieces = |stream: StreamRows| {
         let mut rows = Vec::new();
@@ -157,7 +157,7 @@ pub(super) fn tail_responses(tenant: TenantId, batch: TailBatch) -> impl Iterato
     })
 }
 
-/// As few frames as keep the order: none has a stream twice.
+/// Packs rows into as few frames as possible, in order, without repeating a stream within a frame.
 fn frames(tenant: &TenantId, rows: &[StreamRows]) -> Vec<Bytes> {
     let (mut frames, mut seen) = (Vec::<Vec<(Labels, &Rows)>>::new(), HashSet::new());
     for StreamRows { labels, rows } in rows {
@@ -185,7 +185,7 @@ mod tests {
     use skald_model::Generation;
     use skald_testkit::{Mutator, SeededRandom, labels, rows};
 
-    /// How many of some thousand damaged forms of `messages` are taken nevertheless, as other values.
+    /// Counts how many of 5,000 mutations of `messages` still decode.
     fn taken<M: Message + Default, T>(messages: impl Iterator<Item = M>, take: impl Fn(M) -> Result<T, Damaged>) -> usize {
         let mutator = Mutator::new(messages.map(|message| message.encode_to_vec()).collect(), &[]);
         let inputs = (0..5000).map(|seed| mutator.input(&SeededRandom::new(seed)));

@@ -22,9 +22,10 @@ use std::time::Duration;
 use tonic::{Request, Response, Status};
 use tower::ServiceExt;
 
-/// The calls of `ingester`, for a gRPC port. Pushes of more than `push_bytes_max` are refused.
+/// gRPC routes that serve `ingester`. Pushes larger than `push_bytes_max` are refused.
 ///
-/// A caller that leaves ends what is done for it. Tails end once `stopping` completes: a server that stops waits for its answers, and they have no end.
+/// Work is cancelled when its caller disconnects. Tails end once `stopping` completes; otherwise a graceful shutdown would wait for them
+/// forever.
 pub fn ingester_routes(
     ingester: Arc<dyn Ingester>,
     views: Arc<ViewNumbers>,
@@ -38,7 +39,7 @@ pub fn ingester_routes(
     Router::new().route_service(&path, service).layer(from_fn_with_state(views, exchange_numbers))
 }
 
-/// Reads the numbers in the head of a request, and puts ours into that of the answer.
+/// Reads the version and view headers of a request, and adds ours to the response.
 async fn exchange_numbers(State(views): State<Arc<ViewNumbers>>, request: HttpRequest, next: Next) -> HttpResponse {
     let needed = number(request.headers(), NEEDS_VERSION);
     views.hear(number(request.headers(), VIEW));
@@ -53,12 +54,12 @@ async fn exchange_numbers(State(views): State<Arc<ViewNumbers>>, request: HttpRe
     response
 }
 
-/// 0 where there is none.
+/// Returns 0 if the header is missing or invalid.
 fn number(headers: &HeaderMap, name: &str) -> u64 {
     headers.get(name).and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0)
 }
 
-/// Messages to requests, answers to messages.
+/// Converts between protobuf messages and the ingester trait's types.
 struct Adapter {
     ingester: Arc<dyn Ingester>,
     push_bytes_max: usize,
@@ -96,7 +97,7 @@ impl Service for Adapter {
         let wire::SelectRequest { tenant: id, selectors, line_filters, start, end, labels_only, with_objects } = request.into_inner();
         let tenant = tenant(&id)?;
         let range = TimeRange::new(Timestamp(start), Timestamp(end));
-        // Who asks counts what comes.
+        // The caller enforces its own memory limit.
         let request = SelectRequest {
             selectors,
             line_filters,
@@ -136,7 +137,7 @@ pub(super) fn tenant(id: &str) -> Result<TenantId, Damaged> {
     TenantId::parse(id).map_err(|error| Damaged(error.to_string()))
 }
 
-/// One range of an object in pieces; an empty one too.
+/// Splits one range of an object into messages. An empty range still gets one.
 fn read_responses(mut data: Bytes) -> impl Iterator<Item = wire::ReadResponse> + Send {
     let mut ended = false;
     std::iter::from_fn(move || {
@@ -146,7 +147,7 @@ fn read_responses(mut data: Bytes) -> impl Iterator<Item = wire::ReadResponse> +
     })
 }
 
-/// What `grpc-timeout` says: up to eight digits and a unit.
+/// Parses `grpc-timeout`: up to eight digits and a unit.
 pub(super) fn time_left(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
     let parsed = value.to_str().ok().and_then(|text| {

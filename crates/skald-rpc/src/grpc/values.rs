@@ -1,4 +1,4 @@
-//! Small values as messages, and back.
+//! Converts small values to and from messages.
 
 use crate::status::{http_status, kind_of_http};
 use crate::{Covered, Durability, FlushedObject, Missed, Placement, Refusal};
@@ -72,11 +72,11 @@ pub(super) fn refusal(refusal: wire::Refusal) -> Result<Refusal, Damaged> {
     })
 }
 
-/// Most reasons that are known apart, and the bytes of one.
+/// Limits on the number and length of interned reasons.
 const REASONS_MAX: usize = 64;
 const REASON_BYTES_MAX: usize = 64;
 
-/// The text for as long as the process lives. There are few reasons, but an ingester of a later release may know more than we do.
+/// Interns a reason for the life of the process. There are few, but a newer ingester may send ones we do not know.
 fn reason(text: &str) -> &'static str {
     static REASONS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut reasons = REASONS.lock();

@@ -67,7 +67,7 @@ async fn an_ingester_that_is_gone_is_found_again_at_its_address() {
     assert!(gone.to_string().contains(&address.to_string()), "{gone}");
 
     let _server = serve(address, ingester_routes(ingester.clone(), server_views, SETTINGS.push_bytes_max, pending())).await;
-    // The connection of the moment may still be the one that failed.
+    // The first push may still use the broken connection.
     let again = match push().await {
         Err(_) => push().await,
         first => first,
@@ -75,7 +75,7 @@ async fn an_ingester_that_is_gone_is_found_again_at_its_address() {
     again.expect("it is back");
 }
 
-/// A machine that takes connections, or not even these, and says nothing.
+/// A host that never responds, and may not accept connections either.
 struct Silent {
     accepts: bool,
 }
@@ -122,7 +122,7 @@ async fn a_push_that_is_too_large_is_refused_and_not_tried_for_ever() {
         assert_eq!((refusal.kind, refusal.reason, refusal.entries), (ErrorKind::TooLarge, "request_body_too_large", 2));
         assert_eq!(refusal.bytes, line.len() + 3);
         assert!(refusal.message.contains("65536 bytes"), "{}", refusal.message);
-        // Others go on.
+        // Other pushes still work.
         *ingester.push.answer.lock() = Some(Ok(Durability::ONE));
         wire.client.push(&tenant(), one_stream(&[(1, "one")])).await.expect("a small one is taken");
     }
@@ -134,7 +134,7 @@ async fn an_address_without_a_port_is_refused_at_once() {
         let refused = IngesterClient::connect_lazy(wrong, &real_seams(), Arc::default(), SETTINGS).err();
         assert_eq!(refused, Some(InvalidAddress(wrong.to_owned())));
     }
-    // Nobody listens there any more.
+    // Nothing listens on this port once the listener is dropped.
     let free = TokioNetwork.listen((Ipv4Addr::LOCALHOST, 0).into()).await.and_then(|listener| listener.local_address());
     let client = connect(&free.expect("a free port").to_string(), Arc::default(), SETTINGS);
     let error = client.push(&tenant(), one_stream(&[(1, "one")])).await.expect_err("nobody listens");

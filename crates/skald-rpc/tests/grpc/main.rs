@@ -1,4 +1,4 @@
-//! Ingesters behind client and server on loopback answer as they do when they are called directly.
+//! An ingester called over loopback gRPC behaves the same as one called directly.
 
 mod failures;
 mod scripted;
@@ -334,7 +334,7 @@ async fn a_caller_that_leaves_ends_the_work() {
     leave(&ingester, wire.client.select(&tenant(), request("{}"))).await;
 }
 
-/// Drops `call` once `ingester` is at work for it.
+/// Drops `call` once `ingester` has started on it.
 async fn leave(ingester: &Scripted, call: impl Future) {
     let begun = until(|| ingester.running.load(Ordering::SeqCst) == 1);
     assert!(matches!(select(pin!(call), pin!(begun)).await, Either::Right(_)), "it was answered");

@@ -12,16 +12,16 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// An ingester that keeps what it was asked last, and gives the answers that a test has made for it. Without one it never answers.
+/// An ingester that records its last request and returns scripted responses. Without one it never responds.
 #[derive(Default)]
 pub struct Scripted {
     pub push: Call<PushBatch, Result<Durability, PushError>>,
     pub select: Call<SelectRequest, Result<Answer, SelectError>>,
     pub tail: Call<TailRequest, Result<Vec<Result<TailBatch, TailError>>, TailError>>,
     pub read: Call<(String, Vec<Range<u64>>), Result<Vec<Bytes>, ReadFailure>>,
-    /// Calls, and tails without an end, that somebody still waits for.
+    /// Calls and open tails whose caller is still waiting.
     pub running: Arc<AtomicUsize>,
-    /// Tails go on after what was made for them, with what is sent here.
+    /// Feeds open tails after their scripted batches.
     open_tails: Mutex<Vec<UnboundedSender<Result<TailBatch, TailError>>>>,
 }
 
@@ -36,7 +36,7 @@ impl<Q, A> Default for Call<Q, A> {
     }
 }
 
-/// What a select gives, as data.
+/// A select response as plain data.
 #[derive(Debug, Default)]
 pub struct Answer {
     pub covered: Vec<Covered>,
@@ -69,12 +69,12 @@ impl Scripted {
         }
     }
 
-    /// Gives `batch` to all tails that were to go on.
+    /// Sends `batch` to all open tails.
     pub fn send(&self, batch: &TailBatch) {
         self.open_tails.lock().iter().for_each(|tail| drop(tail.unbounded_send(Ok(batch.clone()))));
     }
 
-    /// Ends all tails that were to go on.
+    /// Ends all open tails.
     pub fn end_tails(&self) {
         self.open_tails.lock().clear();
     }

@@ -1,4 +1,4 @@
-//! Processes of a cluster that know each other by certificates, and clients that have none or others.
+//! Mutual TLS between cluster processes, and clients with missing or untrusted certificates.
 
 use crate::scripted::Scripted;
 use crate::wire::{SETTINGS, real_seams};
@@ -61,7 +61,7 @@ fn process(files: &TlsConfig) -> Runtime {
     Runtime::new(common, real_seams())
 }
 
-/// A process with an ingester that takes a push; says where its gRPC port is. It serves as long as it is kept.
+/// Starts a process whose ingester accepts a push, and returns its gRPC address. It serves until dropped.
 async fn ingester(files: &TlsConfig) -> (Runtime, SocketAddr) {
     let (runtime, ingester) = (process(files), Arc::new(Scripted::default()));
     *ingester.push.answer.lock() = Some(Ok(Durability::ONE));
@@ -102,7 +102,7 @@ async fn ingesters_answer_those_who_show_a_certificate() {
     check(push(address, Some(&others.issue("IP:127.0.0.1"))).await, "UnknownIssuer");
     check(push(address, None).await, &address.to_string());
 
-    // Everybody may use the other services of the port.
+    // The port's other services are open to any client.
     let tls = Tls::load("test", &unknown, Arc::new(StdDisk)).expect("sound files").over(Arc::new(TokioNetwork));
     let connector = tower::service_fn(move |_: http::Uri| {
         let tls = Arc::clone(&tls);
@@ -139,7 +139,7 @@ async fn new_files_count_for_new_connections() {
     assert_eq!(tls.reload(), Ok(true));
     authority.write("own.crt", b"half a fi");
     assert!(tls.reload().is_err());
-    // What was read before stays.
+    // The previously loaded files stay in use.
     authority.write("own.key", b"");
     let seams = Seams { network: tls.over(Arc::new(TokioNetwork)), ..real_seams() };
     let (_process, address) = ingester(&authority.issue("IP:127.0.0.1")).await;

@@ -21,7 +21,7 @@ pub fn labels() -> impl Strategy<Value = Labels> {
 }
 
 pub fn rows() -> impl Strategy<Value = Rows> {
-    // A name comes once a row, pushed or derived.
+    // Each name occurs once per row, pushed or derived.
     let metadata = btree_map("[x-z]", (vec(any::<u8>(), 0..6), any::<bool>()), 0..3);
     vec((any::<i64>(), vec(any::<u8>(), 0..40), metadata), 1..20).prop_map(|entries| {
         let mut rows = RowsBuilder::default();
@@ -113,7 +113,7 @@ pub fn plain_streams(streams: &[StreamRows]) -> Vec<(Labels, Vec<Row>)> {
     streams.iter().map(|stream| (stream.labels.clone(), plain(&stream.rows).collect())).collect()
 }
 
-/// The rows of each stream of a part, which has to come once.
+/// The rows by part and stream. Each must occur only once.
 pub fn plain_selected(pieces: &[SelectedRows]) -> BTreeMap<(GenerationPart, String), Vec<Row>> {
     let mut streams = BTreeMap::new();
     for (generation, stream) in pieces.iter().flat_map(|piece| piece.streams.iter().map(|stream| (piece.generation, stream))) {

@@ -1,4 +1,4 @@
-//! Peers of another version, and peers that send what is no answer.
+//! Peers of another version, and peers that send invalid responses.
 
 use crate::scripted::{Answer, Scripted};
 use crate::wire::{SETTINGS, Wire, connect, serve};
@@ -22,7 +22,7 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status};
 
-/// A client that is none of ours.
+/// A raw gRPC client, without our wrapper.
 fn foreign(address: String) -> IngesterClient<Channel> {
     let connector = tower::service_fn(move |_: http::Uri| {
         let address = address.clone();
@@ -100,7 +100,7 @@ async fn damaged_requests_cost_only_themselves() {
 #[derive(Default)]
 struct Liar(Mutex<(PushResponse, Vec<SelectResponse>)>, Mutex<Pushed>);
 
-/// Which version it says it has, and the pushes that came: whether each was compressed.
+/// The version that it reports, and whether each received push was compressed.
 #[derive(Default)]
 struct Pushed {
     version: Option<&'static str>,

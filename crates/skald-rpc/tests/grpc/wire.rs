@@ -41,7 +41,7 @@ pub fn connect(address: &str, views: Arc<ViewNumbers>, settings: CallSettings) -
 }
 
 pub async fn serve(address: SocketAddr, routes: axum::Router) -> HttpServer {
-    // Clients may be silent for a moment only, where they have to say something.
+    // Short timeouts for stalled clients.
     let patience = Duration::from_millis(500);
     let limits = ConnectionLimits { read_timeout: patience, write_timeout: patience, idle_timeout: Duration::ZERO, ..100.into() };
     let Seams { clock, spawner, network, .. } = real_seams();
