@@ -9,17 +9,15 @@ use skald_model::{DiskId, Generation};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The folder of a generation.
 pub(crate) fn generation_dir(dir: &Path, generation: Generation) -> PathBuf {
     dir.join(generation.to_string())
 }
 
-/// Where the folder of a generation goes while it is removed.
+/// The name of a generation's folder while it is being deleted.
 pub(crate) fn removed_dir(dir: &Path, generation: Generation) -> PathBuf {
     dir.join(format!("{generation}.removed"))
 }
 
-/// The file of a segment.
 pub(crate) fn segment_path(generation_dir: &Path, segment: u64) -> PathBuf {
     generation_dir.join(segment_name(segment))
 }
@@ -42,12 +40,12 @@ pub(crate) fn parse_segment(name: &str) -> Option<u64> {
     (segment_name(segment) == name).then_some(segment)
 }
 
-/// What lies in the folder of a generation.
+/// The contents of a generation's folder.
 #[derive(Default)]
 pub(crate) struct Contents {
     /// Number and length of our segments, in order.
     pub(crate) segments: Vec<(u64, u64)>,
-    /// What is not ours.
+    /// Files that are not ours.
     pub(crate) foreign: Vec<PathBuf>,
 }
 
@@ -65,7 +63,7 @@ impl Contents {
         Ok(contents)
     }
 
-    /// Makes durable what a process left that died before it synced, so that what replay finds once it finds again.
+    /// Syncs data that a crashed process left unsynced, so that later replays find the same records.
     pub(crate) fn sync(&self, disk: &dyn Disk, folder: &Path) -> Result<(), WalError> {
         for (segment, _) in &self.segments {
             let path = segment_path(folder, *segment);
@@ -80,7 +78,7 @@ impl Contents {
     }
 }
 
-/// The number of a segment that is ours. A damaged header does not make it another's: its records prove themselves.
+/// The segment number, if the file is ours. A damaged header does not make it foreign, because each record has its own checksum.
 fn our_segment(disk: &dyn Disk, folder: &Path, entry: &DirEntry, disk_id: DiskId, generation: Generation) -> Result<Option<u64>, WalError> {
     let Some(segment) = parse_segment(&entry.name).filter(|_| !entry.is_dir) else { return Ok(None) };
     let path = folder.join(&entry.name);
@@ -90,7 +88,7 @@ fn our_segment(disk: &dyn Disk, folder: &Path, entry: &DirEntry, disk_id: DiskId
     Ok(header.is_none_or(|header| header.id == id).then_some(segment))
 }
 
-/// Removes the folder of a removed generation, or our part of it. Gives what is not ours.
+/// Deletes a removed generation's folder, or just our files in it. Returns the foreign files.
 pub(crate) fn finish_removal(disk: &dyn Disk, dir: &Path, disk_id: DiskId, generation: Generation) -> Result<Vec<PathBuf>, WalError> {
     let folder = removed_dir(dir, generation);
     let contents = match Contents::list(disk, &folder, disk_id, generation) {

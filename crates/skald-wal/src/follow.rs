@@ -10,15 +10,15 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Reads the records of a generation from the first on, also of one that is being written to. Holds one record at a time.
+/// Reads a generation from the start, even while it is being written. Holds one record in memory at a time.
 ///
-/// It gives what lies in the files: a record whose append is under way, or has failed, may be among it, and one that was appended again after a failure
-/// comes twice. Whoever follows tells by what is in the records. It finds no damage to report, and passes over it; [`crate::Replay`] names it.
+/// It returns whatever is in the files, including records whose append is in progress or failed. A record appended again after a failure
+/// appears twice; the caller must detect that from its content. Damage is skipped silently, unlike in [`crate::Replay`].
 pub struct Follower {
     shared: Arc<Shared>,
     generation: Generation,
     folder: PathBuf,
-    /// The segment to be opened next is this one or a later one.
+    /// Lower bound on the number of the next segment to open.
     next_segment: u64,
     reader: Option<SegmentReader>,
 }
@@ -29,7 +29,6 @@ impl Follower {
         Follower { shared, generation, folder, next_segment: 0, reader: None }
     }
 
-    /// Number of the generation.
     pub fn generation(&self) -> Generation {
         self.generation
     }
@@ -43,8 +42,7 @@ impl Follower {
             if let Some(record) = self.next_in_segment()? {
                 return Ok(Some(record));
             }
-            // Looked up after the segment's end was seen: a later segment means that nothing comes to this one any more, but something may have come
-            // before the later one was begun.
+            // A later segment means that this one is finished. Read this one once more, because it may have grown after we saw its end.
             let Some(next) = self.later_segment()? else { return Ok(None) };
             if let Some(record) = self.next_in_segment()? {
                 return Ok(Some(record));

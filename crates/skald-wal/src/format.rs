@@ -17,7 +17,7 @@ pub(crate) const NUMBER_FILE_LEN: usize = 2 * NUMBER_COPY_LEN;
 
 const SEGMENT_MAGIC: [u8; 8] = *b"SKALDWAL";
 const NUMBER_MAGIC: [u8; 8] = *b"SKALDGEN";
-/// One copy fills a sector of the disk, so that a bad sector costs one.
+/// Each copy fills a disk sector, so a bad sector damages only one.
 const NUMBER_COPY_LEN: usize = 4096;
 
 /// Which segment a byte belongs to.
@@ -59,7 +59,7 @@ impl SegmentHeader {
         bytes
     }
 
-    /// `None` when the bytes are no intact header. The version comes first and is checked by the caller.
+    /// Returns `None` unless the header is intact. The caller checks the version.
     pub(crate) fn decode(bytes: &[u8; SEGMENT_HEADER_LEN]) -> Option<Self> {
         let intact = bytes[..8] == SEGMENT_MAGIC && crc32fast::hash(&bytes[..52]) == u32_at(bytes, 52);
         intact.then(|| SegmentHeader {
@@ -70,7 +70,7 @@ impl SegmentHeader {
     }
 }
 
-/// What stands before a body.
+/// The header before each record body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordHeader {
     pub(crate) body_len: u32,
@@ -83,7 +83,7 @@ impl RecordHeader {
         RecordHeader { body_len, sequence, body_crc: crc32fast::hash(body) }
     }
 
-    /// The place is part of the checksum: bytes that are a record elsewhere, or the content of a body, are none here.
+    /// The checksum covers the position, so a misplaced record, or one embedded in a body, is not valid.
     pub(crate) fn encode(&self, id: &SegmentId, offset: u64) -> [u8; RECORD_HEADER_LEN] {
         let mut bytes = [0; RECORD_HEADER_LEN];
         bytes[..4].copy_from_slice(&MARKER);
@@ -95,7 +95,7 @@ impl RecordHeader {
         bytes
     }
 
-    /// `None` when the bytes are no intact header of a record at this place.
+    /// Returns `None` unless the bytes are an intact record header for this position.
     pub(crate) fn decode(bytes: &[u8; RECORD_HEADER_LEN], id: &SegmentId, offset: u64) -> Option<Self> {
         let header = RecordHeader { body_len: u32_at(bytes, 4), sequence: u64_at(bytes, 8), body_crc: u32_at(bytes, 16) };
         let intact = bytes[..4] == MARKER && header.body_len <= BODY_LEN_MAX && record_crc(bytes, id, offset) == u32_at(bytes, 20);
@@ -116,7 +116,7 @@ fn record_crc(bytes: &[u8; RECORD_HEADER_LEN], id: &SegmentId, offset: u64) -> u
     hasher.finalize()
 }
 
-/// What the number file says.
+/// Contents of the number file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NextGeneration {
     pub(crate) version: u32,
@@ -125,7 +125,7 @@ pub(crate) struct NextGeneration {
 }
 
 impl NextGeneration {
-    /// The same copy twice.
+    /// Encodes two identical copies.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut copy = [0; NUMBER_COPY_LEN];
         copy[..8].copy_from_slice(&NUMBER_MAGIC);

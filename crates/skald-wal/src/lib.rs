@@ -1,16 +1,16 @@
 //! The write-ahead log: segments on a local disk, one fsync for a group of records, and replay.
 //!
-//! It knows bytes, not logs. Records belong to a generation, the unit that is sealed, flushed and removed as a whole; each generation is a folder
-//! of segments (`<dir>/<generation>/<segment>.wal`). Every byte is described in `docs/formats/wal.md`.
+//! Records are opaque bytes. Each belongs to a generation, the unit that is sealed, flushed and removed as a whole. A generation is a
+//! folder of segments (`<dir>/<generation>/<segment>.wal`). The format is in `docs/formats/wal.md`.
 //!
-//! Promises:
+//! Guarantees:
 //! - A record whose [`GenerationWriter::append`] returned `Ok` is found by replay after a kill or a power cut.
-//! - The number of a generation is never used twice, not even when all generations are gone.
-//! - A torn or corrupt record costs only itself; [`ReplayReport`] names what was lost.
-//! - [`Wal::remove_generation`] leaves a generation that can be replayed, or none.
-//! - What was not written by this log is reported, and neither read nor removed.
+//! - Generation numbers are never reused, even after all generations are deleted.
+//! - A torn or corrupt record does not affect others. [`ReplayReport`] lists the losses.
+//! - [`Wal::remove_generation`] leaves either a replayable generation or none.
+//! - Foreign files are reported, but never replayed or removed.
 //!
-//! All calls block on the disk. Threads, the grouping of pushes and the lock on the data directory are the caller's.
+//! All calls block on the disk. The caller handles threads, grouping of pushes, and locking the data directory.
 
 mod error;
 mod folder;

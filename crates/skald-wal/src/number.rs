@@ -8,7 +8,7 @@ use skald_model::{DiskId, Generation};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Its name, and that of its successor while it is written.
+/// The file's name, and the temporary name used while replacing it.
 pub(crate) const NUMBER_FILE: &str = "next-generation";
 pub(crate) const NUMBER_FILE_NEW: &str = "next-generation.tmp";
 
@@ -34,7 +34,7 @@ fn check(found: Option<NextGeneration>, path: PathBuf, disk_id: DiskId) -> Resul
     }
 }
 
-/// Makes `next` durable as the number to use next. After an error the old or the new number stands.
+/// Durably stores `next`. After an error, the file holds either the old or the new number.
 pub(crate) fn write_next(disk: &dyn Disk, dir: &Path, disk_id: DiskId, next: Generation) -> Result<(), WalError> {
     let (path, new) = (dir.join(NUMBER_FILE), dir.join(NUMBER_FILE_NEW));
     match disk.remove_file(&new) {

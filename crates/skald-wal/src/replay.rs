@@ -7,9 +7,9 @@ use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
 
-/// Corrupt ranges that a report names; the rest is counted.
+/// Corrupt ranges listed in a report. Further ones are only counted.
 const CORRUPT_LEN_MAX: usize = 100;
-/// Gaps that may still turn out to be none.
+/// Maximum unconfirmed sequence gaps to track.
 const GAPS_LEN_MAX: usize = 1000;
 
 /// Streams the records of a sealed generation, in the order in which they were appended. Holds one record at a time.
@@ -25,20 +25,19 @@ pub struct Replay {
 /// One intact record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// Where it lies. No other record of the generation has this position.
+    /// Unique within the generation.
     pub position: Position,
     /// Its number in the generation, from 0. Two records have the same number when the first was never acknowledged.
     pub sequence: u64,
-    /// What was appended.
     pub body: Bytes,
 }
 
-/// A place in a generation.
+/// A position in a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Position {
     /// Number of the segment.
     pub segment: u64,
-    /// Bytes from its beginning.
+    /// Byte offset in the segment.
     pub offset: u64,
 }
 
@@ -48,7 +47,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// What replay found, and what it did not.
+/// Statistics and losses of a replay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplayReport {
     /// Segments read to their end.
@@ -59,19 +58,19 @@ pub struct ReplayReport {
     pub body_bytes: u64,
     /// Bytes after the last record of each segment. A crash in the middle of an append leaves them, and they were not acknowledged.
     pub torn_tail_bytes: u64,
-    /// Damaged bytes that intact records follow: the first 100 places.
+    /// The first 100 damaged ranges that are followed by intact records.
     pub corrupt: Vec<CorruptRange>,
-    /// Number of such places.
+    /// Total number of such ranges.
     pub corrupt_ranges: u64,
-    /// Bytes in such places.
+    /// Total bytes in such ranges.
     pub corrupt_bytes: u64,
-    /// Records that were appended before others which were found, and were not found themselves. At the end of a generation replay cannot tell a
-    /// record that was lost from one that was never finished: those are among the torn bytes.
+    /// Records missing before the last one found. At the end of a generation a lost record looks like an unfinished one, so it counts as
+    /// torn bytes.
     pub missing_records: u64,
 }
 
 impl ReplayReport {
-    /// Whether nothing is known to be lost. A torn tail is no loss.
+    /// Whether nothing is known to be lost. A torn tail does not count as a loss.
     pub fn is_clean(&self) -> bool {
         self.corrupt_ranges == 0 && self.missing_records == 0
     }
@@ -82,7 +81,7 @@ impl ReplayReport {
 pub struct CorruptRange {
     /// Number of the segment.
     pub segment: u64,
-    /// Bytes from its beginning.
+    /// Byte offset in the segment.
     pub offset: u64,
     /// Bytes to the next intact record.
     pub len: u64,
@@ -93,7 +92,7 @@ impl Replay {
         Replay { sealed: sealed.clone(), next_segment: 0, reader: None, sequences: Sequences::default(), report: ReplayReport::default() }
     }
 
-    /// The next intact record; `None` at the end. What is torn or corrupt is skipped and goes into the report.
+    /// The next intact record, or `None` at the end. Torn and corrupt data is skipped and added to the report.
     ///
     /// # Errors
     /// When the disk cannot be read. The next call tries the same place again.
@@ -122,7 +121,7 @@ impl Replay {
         }
     }
 
-    /// What was found so far; complete once [`Replay::next_record`] has given `None`.
+    /// The report so far. Complete once [`Replay::next_record`] has returned `None`.
     pub fn report(&self) -> &ReplayReport {
         &self.report
     }
@@ -157,10 +156,10 @@ impl ReplayReport {
     }
 }
 
-/// Finds the numbers that are missing.
+/// Detects missing sequence numbers.
 ///
-/// Sequence numbers count acknowledged records, so those of a failed append come again on the next segment: a segment's first number says how many
-/// were acknowledged before it, and takes back gaps at or after it.
+/// Sequence numbers count acknowledged records, so the next segment reuses those of a failed append. A segment's first number is the count
+/// acknowledged before it, and cancels any gaps at or after that number.
 #[derive(Default)]
 struct Sequences {
     expected: u64,
@@ -168,7 +167,7 @@ struct Sequences {
 }
 
 impl Sequences {
-    /// A segment begins at `first`. Gives how many numbers before it are missing for sure.
+    /// Starts a segment at `first`. Returns how many earlier numbers are definitely missing.
     fn segment(&mut self, first: u64) -> u64 {
         let before: u64 = self.gaps.drain(..).map(|gap| gap.end.min(first).saturating_sub(gap.start)).sum();
         let since = first.saturating_sub(self.expected);
@@ -176,7 +175,7 @@ impl Sequences {
         before + since
     }
 
-    /// A record was found. Gives how many numbers are counted as missing, as there are too many gaps to remember.
+    /// Notes a record. If there are now too many gaps to track, counts them as missing and returns that count.
     fn record(&mut self, sequence: u64) -> u64 {
         if sequence > self.expected {
             self.gaps.push(self.expected..sequence);

@@ -23,11 +23,11 @@ pub(crate) fn read_header(file: &dyn DiskFile, path: &Path) -> Result<Option<Seg
     }
 }
 
-/// What a segment holds next.
+/// The next item in a segment.
 pub(crate) enum Step {
-    /// A record. Before it lay damaged bytes, from this offset on, if any.
+    /// A record. `damaged_from` is the start of any damaged bytes just before it.
     Record { offset: u64, sequence: u64, body: Bytes, damaged_from: Option<u64> },
-    /// No further record; this many bytes at the end are none.
+    /// No more records. The last `tail_len` bytes are not a valid record.
     End { tail_len: u64 },
 }
 
@@ -39,14 +39,14 @@ pub(crate) struct SegmentReader {
     len: u64,
     /// Where the next record should begin.
     offset: u64,
-    /// Where the damage began that `offset` has not yet left.
+    /// Start of the damaged range that is being skipped.
     damaged_from: Option<u64>,
     window: Vec<u8>,
     window_start: u64,
 }
 
 impl SegmentReader {
-    /// Opens a segment. With it comes the sequence number of its first record; `None` when the header is torn or damaged.
+    /// Opens a segment. Also returns its first sequence number, or `None` if the header is torn or damaged.
     pub(crate) fn open(disk: &dyn Disk, path: PathBuf, id: SegmentId) -> Result<(Self, Option<u64>), WalError> {
         let file = disk.open(&path).context("open", &path)?;
         let len = file.len().context("read", &path)?;
@@ -70,7 +70,7 @@ impl SegmentReader {
             };
             let end = offset + header.record_len();
             if end > self.len {
-                // An intact header says how long the record is: the file ends inside of it.
+                // The header is intact, but the file ends inside the record.
                 self.skip_to(self.len);
                 return Ok(self.end());
             }
@@ -84,8 +84,8 @@ impl SegmentReader {
         }
     }
 
-    /// Like [`SegmentReader::step`], of a segment that may have grown since the last call. What is torn now may be whole later: at the end the same
-    /// place is tried again.
+    /// Like [`SegmentReader::step`], for a segment that may still grow. A torn tail may be completed later, so the next call retries from
+    /// the same offset.
     pub(crate) fn step_appended(&mut self) -> Result<Step, WalError> {
         self.len = self.file.len().context("read", &self.path)?;
         if self.damaged_from == Some(0) && self.offset == 0 && read_header(&*self.file, &self.path)?.is_some() {
@@ -166,7 +166,7 @@ impl SegmentReader {
         let wanted_end = (offset + len as u64).min(self.len);
         if offset < self.window_start || wanted_end > self.window_start + self.window.len() as u64 {
             let window_len = WINDOW_LEN.min(self.len.saturating_sub(offset)) as usize;
-            // Empty until it is filled, so that a failed read leaves nothing that looks read.
+            // Keep the window empty during the read, so that a failure leaves no stale bytes.
             let mut window = std::mem::take(&mut self.window);
             window.resize(window_len, 0);
             self.file.read_exact_at(offset, &mut window).context("read", &self.path)?;

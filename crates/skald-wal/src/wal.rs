@@ -12,16 +12,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Files and folders of others that are listed at most.
+/// Maximum foreign paths to report.
 const FOREIGN_LEN_MAX: usize = 100;
 const FIRST_GENERATION: Generation = Generation(1);
 
 /// Sizes of segments and records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalConfig {
-    /// Bytes at which a segment ends. A target: a group of records is not split, and one that is larger has a segment of its own.
+    /// Target segment size in bytes. Groups are never split, so a larger group gets its own segment.
     pub segment_size: u64,
-    /// Bytes that a record may have. What is in the log is read whatever its size.
+    /// Maximum size of a new record. Existing records are read even if they are larger.
     pub record_size_max: u32,
 }
 
@@ -38,7 +38,7 @@ pub struct Wal {
     foreign: Vec<PathBuf>,
 }
 
-/// What the log, its writers and its sealed generations have in common.
+/// State shared by the log, its writers and its sealed generations.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
@@ -49,13 +49,13 @@ pub(crate) struct Shared {
 }
 
 impl Wal {
-    /// Opens the log in `dir`, which is made when missing; finishes removals that a crash cut short. Gives the generations found, oldest first; what is
-    /// in them, acknowledged or not, is durable now.
+    /// Opens the log in `dir`, creating it if needed, and finishes interrupted removals. Returns the existing generations, oldest first.
+    /// All their records, acknowledged or not, are now durable.
     ///
     /// The caller holds the lock on the data directory.
     ///
     /// # Errors
-    /// When the disk fails, when the log is of another disk or a newer release, and when the number of the next generation is not known.
+    /// When the disk fails, the log belongs to another disk or a newer release, or the next generation number is unknown.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path, disk_id: DiskId, config: WalConfig) -> Result<(Wal, Vec<SealedGeneration>), WalError> {
         disk.create_dir_all_synced(dir).context("create", dir)?;
         let found = Found::list(&*disk, dir, disk_id)?;
@@ -86,12 +86,12 @@ impl Wal {
         Ok(GenerationWriter::new(self.shared.clone(), generation))
     }
 
-    /// Reads the records of a generation that is on the disk, also while it is written to.
+    /// Reads a generation's records, even while it is being written.
     pub fn follow(&self, generation: Generation) -> Follower {
         Follower::new(self.shared.clone(), generation)
     }
 
-    /// The intact record at a position that a writer or a reader of the generation gave; `None` when none is there any more.
+    /// Reads the record at a position obtained from a writer or reader. Returns `None` if it is no longer intact.
     ///
     /// # Errors
     /// When the disk fails, or the segment is gone.
@@ -99,8 +99,8 @@ impl Wal {
         record_at(&self.shared, generation, position)
     }
 
-    /// Sees to it that no later generation has the number `used` or a lower one: for numbers that are known to be taken from elsewhere, such as by
-    /// data objects of this disk whose WAL a backup does not have.
+    /// Ensures that new generations get numbers above `used`. For numbers known from elsewhere, such as data objects restored from a backup
+    /// without their WAL.
     ///
     /// # Errors
     /// When there is no number after `used`.
@@ -110,8 +110,8 @@ impl Wal {
         Ok(())
     }
 
-    /// Removes a generation, whose writer is dropped; no error when it is gone already. After a failure or a crash the generation is whole or gone
-    /// for replay, and what is left of its files goes with the next call or at the next start.
+    /// Removes a generation, if it still exists. Its writer must have been dropped. After a failure or crash, replay sees all of it or
+    /// none, and the next call or start deletes any leftovers.
     ///
     /// # Errors
     /// When the disk fails.
@@ -137,7 +137,7 @@ impl Wal {
         self.shared.usage.lock().iter().map(|(generation, bytes)| (*generation, *bytes)).collect()
     }
 
-    /// Files and folders in the log's directory that the log did not write, the first 100 that were met at open. They are left alone.
+    /// The first 100 foreign files and folders found in the log's directory at open. They are left alone.
     pub fn foreign(&self) -> &[PathBuf] {
         &self.foreign
     }
@@ -154,7 +154,7 @@ fn following(dir: &Path, generation: Generation) -> Result<Generation, WalError>
     next.ok_or_else(|| WalError::NextGenerationDamaged { path: dir.join(NUMBER_FILE) })
 }
 
-/// The number to use next, made durable where there was none. A log with generations, or traces of them, must have the file.
+/// Returns the next generation number, creating its file for a new log. A log with any trace of generations must already have the file.
 fn next_number(disk: &dyn Disk, dir: &Path, disk_id: DiskId, last: Option<Generation>) -> Result<Generation, WalError> {
     match (read_next(disk, dir, disk_id)?, last) {
         (None, None) => write_next(disk, dir, disk_id, FIRST_GENERATION).map(|()| FIRST_GENERATION),
@@ -164,7 +164,7 @@ fn next_number(disk: &dyn Disk, dir: &Path, disk_id: DiskId, last: Option<Genera
     }
 }
 
-/// What the log's directory holds.
+/// The contents of the log's directory.
 #[derive(Default)]
 struct Found {
     sealed: Vec<(Generation, Contents)>,
@@ -219,7 +219,6 @@ impl SealedGeneration {
         SealedGeneration { shared, generation, segments: contents.segments.into_iter().map(|(segment, _)| segment).collect(), bytes }
     }
 
-    /// Its number.
     pub fn generation(&self) -> Generation {
         self.generation
     }
@@ -229,7 +228,7 @@ impl SealedGeneration {
         self.bytes
     }
 
-    /// Reads its records from the first on. Nothing is read before [`Replay::next_record`].
+    /// Replays its records from the start. Nothing is read before [`Replay::next_record`].
     pub fn replay(&self) -> Replay {
         Replay::new(self)
     }

@@ -9,7 +9,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Records are gathered up to this size before a write. A larger body is written from where it lies.
+/// Size of the write buffer. Larger bodies are written directly.
 const WRITE_SIZE: usize = 1 << 20;
 
 /// Appends to one generation. To seal the generation, drop its writer.
@@ -52,7 +52,6 @@ impl GenerationWriter {
         }
     }
 
-    /// Number of the generation.
     pub fn generation(&self) -> Generation {
         self.generation
     }
@@ -67,17 +66,17 @@ impl GenerationWriter {
         self.records
     }
 
-    /// Where the last acknowledged record lies.
+    /// Position of the last acknowledged record.
     pub fn last_position(&self) -> Option<Position> {
         self.last
     }
 
-    /// Appends a group of records and returns once all are durable: as few writes as possible, then one sync. The group lies in one segment.
+    /// Appends a group of records to one segment, with as few writes as possible and one sync. Returns once all are durable.
     ///
     /// # Errors
-    /// [`WalError::RecordTooLarge`]: nothing was written. Any other error: nothing of the group is acknowledged, though replay may find some of it.
-    /// The segment is then given up, for after a failed write or sync nothing is known of its end; what was acknowledged on it before stays, and the
-    /// next call begins a new segment.
+    /// [`WalError::RecordTooLarge`]: nothing was written. After any other error the group is not acknowledged, though replay may find part
+    /// of it. The segment is abandoned, because its tail is now in an unknown state. Its acknowledged records remain, and the next call
+    /// starts a new segment.
     pub fn append<R: AsRef<[u8]>>(&mut self, group: &[R]) -> Result<(), WalError> {
         if group.is_empty() {
             return Ok(());
@@ -105,7 +104,7 @@ impl GenerationWriter {
         written
     }
 
-    /// Bytes that the group takes with its headers.
+    /// Checks the record sizes and returns the group's size including headers.
     fn check<R: AsRef<[u8]>>(&self, group: &[R]) -> Result<u64, WalError> {
         let max = self.shared.config.record_size_max.min(BODY_LEN_MAX);
         let mut group_len = 0;
@@ -121,7 +120,7 @@ impl GenerationWriter {
 
     fn begin_segment(&mut self) -> Result<OpenSegment, WalError> {
         let id = SegmentId { disk: self.shared.disk_id, generation: self.generation, segment: self.next_segment };
-        // A number is not tried again: what a failed attempt left behind may come back after a power cut.
+        // Never reuse a number: a failed attempt's file may reappear after a power cut.
         self.next_segment += 1;
         let path = segment_path(&self.folder, id.segment);
         let file = self.shared.disk.create_new(&path).context("create", &path)?;
@@ -159,8 +158,8 @@ impl GenerationWriter {
         Ok(())
     }
 
-    /// Counts what a failed group left on the segment. One that holds nothing acknowledged is removed, so that a disk which stays full does not fill
-    /// with beginnings of segments; if that fails, replay copes.
+    /// Accounts for the bytes that a failed group left. Deletes a segment with no acknowledged records, so that a full disk does not
+    /// collect partial segments. Replay copes if the deletion fails.
     fn give_up(&mut self, segment: OpenSegment, len_before: u64) {
         let OpenSegment { path, file, len, acknowledged, .. } = segment;
         let len = file.len().unwrap_or(len);

@@ -57,7 +57,7 @@ fn version_1_is_read() {
     assert_eq!(wal.begin_generation().unwrap().generation().0, 2);
 }
 
-/// With `SKALD_WRITE_GOLDEN` set the files are made anew, for a new version of the format.
+/// Set `SKALD_WRITE_GOLDEN` to regenerate the files for a new format version.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "golden files lie in the source tree, not on a disk of the log's")]
 fn golden_files_are_there() {

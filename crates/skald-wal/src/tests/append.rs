@@ -73,7 +73,7 @@ fn a_record_that_is_too_large_harms_nothing() {
     assert_eq!(replay_only(&disk).0, ["a", "c"]);
 }
 
-/// Appends "a", lets `fault` loose on "b", and appends "c". Gives what replay finds.
+/// Appends "a", injects `fault` while appending "b", appends "c", and checks the replay.
 #[track_caller]
 fn check_fault(fault: impl Fn(&SimDisk), first: bool, want: &[&str], segments: &[&str]) {
     let disk = SimDisk::new();

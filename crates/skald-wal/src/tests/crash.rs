@@ -5,10 +5,10 @@ use skald_model::seam::Random;
 use skald_testkit::SeededRandom;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What was promised so far.
+/// The state that must survive a crash.
 #[derive(Default)]
 struct Promises {
-    /// Acknowledged bodies of each generation that is to be found.
+    /// Acknowledged bodies of each generation that must still exist.
     acknowledged: BTreeMap<Generation, Vec<String>>,
     /// The generation whose removal was under way.
     removing: Option<Generation>,
@@ -18,7 +18,7 @@ struct Promises {
 }
 
 impl Promises {
-    /// Two generations, some groups each, the oldest removed; stops at the first error as a process does that loses its disk.
+    /// Writes two generations of several groups and removes the oldest. Stops at the first error, like a process that loses its disk.
     fn work(&mut self, disk: &Arc<SimDisk>, random: &SeededRandom) -> Result<(), WalError> {
         let (wal, sealed) = try_open(disk)?;
         self.check(&sealed);
@@ -54,7 +54,7 @@ impl Promises {
         format!("{}:{}", self.bodies, "x".repeat(random.below(150) as usize))
     }
 
-    /// All that was acknowledged is found, in order; what was being removed is whole or gone; what was removed is gone.
+    /// Checks that acknowledged records are found in order, that an interrupted removal was atomic, and that removed generations are gone.
     fn check(&mut self, sealed: &[SealedGeneration]) {
         let found: BTreeMap<Generation, Vec<String>> = sealed.iter().map(|s| (s.generation(), self.found_in(s))).collect();
         if self.removing.take_if(|removing| found.contains_key(removing)).is_none() {
@@ -66,7 +66,7 @@ impl Promises {
             assert_eq!(kept, want.iter().collect::<Vec<_>>(), "acknowledged in {generation}");
         }
         assert!(found.keys().all(|generation| !self.removed.contains(generation)), "a removed generation came back");
-        // What was found once is to be found again, acknowledged or not.
+        // Records replayed once must be replayed again, acknowledged or not.
         self.acknowledged = found;
     }
 

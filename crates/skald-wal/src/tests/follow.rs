@@ -51,7 +51,7 @@ fn a_torn_append_hides_nothing_that_comes_after_it() {
 
 #[test]
 fn a_record_that_is_still_being_written_is_read_when_it_is_whole() {
-    // What another process, or thread, shows of an append that is under way: any beginning of it.
+    // A concurrent reader may see any prefix of an append in progress.
     let disk = SimDisk::new();
     write(&disk, &[&["first", "second"], &["third"]]);
     let path = segment(1, 0);
