@@ -1,15 +1,15 @@
-//! Who owns which part of the ring.
+//! Token ownership.
 
 use crate::member::{MemberState, Zone};
 use crate::{Member, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-/// The claims of all members that take pushes, sorted when they are first asked for: most views are only looked at.
+/// The claims of all members that take pushes. Sorted lazily, since most views are never used for routing.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Claims(OnceLock<Sorted>);
 
-/// They follow from the members of the view.
+/// Claims are derived from the view's members, so they do not affect equality.
 impl PartialEq for Claims {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -24,16 +24,16 @@ impl Claims {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Sorted {
-    /// By token.
+    /// Sorted by token.
     claims: Vec<Claim>,
-    /// How many zones are among them.
+    /// Number of distinct zones.
     zones: usize,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Claim {
     token: u32,
-    /// Places in the list of members, and in that of zones.
+    /// Indexes into the member list and the zone list.
     member: u32,
     zone: u32,
 }
@@ -52,7 +52,7 @@ impl Sorted {
         Sorted { claims, zones: numbers.len() }
     }
 
-    /// Places of the first `copies` members of different zones clockwise from `token`; fewer where there are not as many zones.
+    /// Indexes of the first `copies` members in distinct zones, clockwise from `token`. Fewer if there are not enough zones.
     pub(crate) fn owners(&self, token: u32, copies: usize) -> Vec<usize> {
         let wanted = copies.min(self.zones);
         let start = self.claims.partition_point(|claim| claim.token < token);
@@ -68,7 +68,7 @@ impl Sorted {
         owners.iter().map(|owner| owner.member as usize).collect()
     }
 
-    /// For each place in the list of members, the part of all keys that it is an owner of.
+    /// The fraction of the key space that each member owns, by member index.
     pub(crate) fn shares(&self, members: usize, copies: usize) -> Vec<f64> {
         let mut shares = vec![0.0; members];
         let Some(last) = self.claims.last() else { return shares };
@@ -85,8 +85,8 @@ impl Sorted {
     }
 }
 
-/// Places of those that are to take pushes: all that are active, less those that are away. Where so many are away that no push could succeed, or most of them, it
-/// is more likely that etcd lost sight of them, and they are asked all the same.
+/// Indexes of the members that should get pushes: those that are active and alive. If most are down, or too many for a quorum, etcd has
+/// more likely lost contact with them, so all active members are used.
 fn takers(members: &[Member], quorum: usize) -> Vec<usize> {
     let active: Vec<usize> = (0..members.len()).filter(|place| members[*place].state == MemberState::Active).collect();
     let alive: Vec<usize> = active.iter().copied().filter(|place| members[*place].is_alive).collect();

@@ -1,4 +1,4 @@
-//! The promises of [`Records`] as a test that any store can run.
+//! Conformance tests for [`Records`] implementations.
 
 use crate::records::{Change, Changed, Expected, Lease, Record, Records, RecordsError};
 use futures::future::{join_all, select};
@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The shortest lease that etcd gives.
 const TTL: Duration = Duration::from_secs(2);
 
-/// Checks every promise that one process can see, on a store without records, and leaves it without.
+/// Checks every guarantee that one process can observe. The store must be empty, and is left empty.
 ///
 /// # Panics
 /// When the store breaks a promise.
@@ -102,7 +102,7 @@ async fn keeps_what_is_leased_while_it_is_kept_alive(records: &dyn Records, cloc
     let mut changes = records.watch(revision).await.expect("watch");
     records.revoke(revoked).await.expect("revoke");
     assert_eq!(next(&mut changes, clock).await.deleted, ["revoked"]);
-    // etcd ends leases some time after they are over.
+    // etcd expires leases with some delay.
     for _ in 0..20 {
         assert!(records.keep_alive(kept).await.expect("keep alive"));
         clock.sleep(TTL / 4).await;

@@ -1,4 +1,4 @@
-//! What the records of the ring say, decoded as they come.
+//! The ring's records, decoded as they arrive.
 
 use crate::member::disk_text;
 use crate::records::{Changed, Lease, Record, Snapshot};
@@ -9,28 +9,28 @@ use skald_model::DiskId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Name of the record that holds the ring: whole, so that it changes, and can be put back, in one step.
+/// The record that holds the whole ring, so that it can be changed and restored atomically.
 pub(crate) const VIEW: &str = "view";
-/// What each member alone says of itself, without a change of the ring.
+/// Per-member records, which members update without changing the ring.
 const PROGRESS: &str = "members/";
-/// Number of the newest book of delete requests, as queriers told of it. No part of the ring.
+/// The newest version of the delete requests announced by queriers. Not part of the ring.
 pub(crate) const DELETES: &str = "deletes";
-/// Who is alive, by role. These records hang on leases.
+/// Liveness records by role, attached to leases.
 const ALIVE: &str = "alive/";
 
-/// What a member has done so far.
+/// A member's self-reported progress.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// Identity of the disk that did it.
+    /// The disk that this progress belongs to.
     #[serde(with = "disk_text")]
     pub disk: DiskId,
-    /// Raised every minute, on the disk first: a copy of the disk is behind it.
+    /// Incremented every minute, on disk first, so a stale copy of the disk has a lower value.
     pub counter: u64,
     /// Number of the last view on its disk.
     pub saved: u64,
-    /// What it acknowledged before it saw the view with this number is in the object store.
+    /// Everything it acknowledged before seeing this view is in the object store.
     pub stored: u64,
-    /// Where etcd has an older ring than some member: what this member has.
+    /// This member's view, if etcd has an older ring than some member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offer: Option<Offer>,
 }
@@ -41,7 +41,7 @@ pub(crate) struct Offer {
     /// Revision of the ring that it is to replace.
     pub replaces: u64,
     pub name: Name,
-    /// The view itself, but for members that know that another one offers it.
+    /// The view itself. Omitted if another member is known to offer it.
     pub view: Option<View>,
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn progress_record(id: &str) -> String {
 /// All records.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Known {
-    /// Revision that this is of.
+    /// The store revision that this reflects.
     pub revision: u64,
     /// The ring as etcd has it, with the revision of its record, 0 for none.
     pub view: Option<Arc<View>>,
@@ -91,7 +91,7 @@ pub(crate) struct Known {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub lease: Lease,
-    /// What no two processes have at once: the disk of an ingester, the address of others.
+    /// A resource that no two live processes share: an ingester's disk, or another role's address.
     pub owns: Vec<u8>,
 }
 
@@ -145,33 +145,33 @@ impl Known {
         Ok(())
     }
 
-    /// Whether the ring in etcd is the view of that name, or comes from it.
+    /// Whether the ring in etcd is the view `name` or a descendant of it.
     pub(crate) fn includes(&self, name: Name) -> bool {
         name == Name::NONE || self.view.as_ref().is_some_and(|view| view.includes(name))
     }
 
-    /// Whether a member has a view that the ring in etcd does not come from.
+    /// Whether a member has a view that the ring in etcd does not descend from.
     pub(crate) fn is_disputed(&self) -> bool {
         self.offers().any(|(_, offer)| !self.includes(offer.name))
     }
 
-    /// What `member` has done, unless only another disk of that name has.
+    /// The progress of `member`, unless it was reported by another disk with the same name.
     pub(crate) fn progress(&self, member: &Member) -> Option<&Progress> {
         self.progress.get(&member.id).filter(|progress| progress.disk == member.disk)
     }
 
-    /// What the member of this name said last, with whatever disk.
+    /// The last progress reported under this name, by any disk.
     pub(crate) fn progress_of(&self, id: &str) -> Option<&Progress> {
         self.progress.get(id)
     }
 
-    /// What members have, by disk, since etcd was found to have an older ring.
+    /// The views offered to replace the outdated ring in etcd, by disk.
     pub(crate) fn offers(&self) -> impl Iterator<Item = (DiskId, &Offer)> {
         let offers = self.progress.values().filter_map(|progress| Some((progress.disk, progress.offer.as_ref()?)));
         offers.filter(|(_, offer)| offer.replaces == self.view_revision)
     }
 
-    /// Who is alive by this record.
+    /// The live process that holds this record.
     pub(crate) fn holder(&self, record: &str) -> Option<&Holder> {
         self.alive.get(record)
     }
@@ -180,7 +180,7 @@ impl Known {
         self.alive.contains_key(&Role::Ingester.record(ingester))
     }
 
-    /// All that are alive in a role.
+    /// All live processes of a role.
     pub(crate) fn holders(&self, role: Role) -> impl Iterator<Item = &Holder> {
         self.alive.iter().filter(move |(name, _)| name.starts_with(role.folder())).map(|(_, holder)| holder)
     }

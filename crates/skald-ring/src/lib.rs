@@ -1,16 +1,18 @@
 //! The hash ring: who is a member, which tokens it has, and which members own a key.
 //!
-//! A key is the hash of a tenant and a part of its streams ([`stream_token`]). Walking clockwise from the key, the first members of different zones own it
-//! ([`View::owners`]). A [`View`] is plain data; a [`Ring`] keeps it true by watching [`Records`], which are in etcd. A [`Membership`] is an ingester's place in it.
+//! A key is the hash of a tenant and a partition of its streams ([`stream_token`]). Its owners are the first members in distinct zones,
+//! clockwise from the key ([`View::owners`]). A [`View`] is plain data. A [`Ring`] keeps it current by watching [`Records`] in etcd. A
+//! [`Membership`] is an ingester's place in the ring.
 //!
-//! Three kinds of records there are:
-//! - `view`: the whole ring. Every change replaces it, with the next number, if it is still the one that the change began with. etcd takes records of 1.5 MB, which is
+//! The ring has three kinds of records:
+//! - `view`: the whole ring. Each change replaces it by compare-and-swap and increments its number. etcd's record limit of 1.5 MB allows
 //!   about a thousand members.
-//! - `members/<id>`: what a member alone says: which view it saved, up to which it stored what it had acknowledged, and a counter.
-//! - `alive/<role>/<id>`: hangs on a lease. Who has none is away, and stays a member.
+//! - `members/<id>`: written only by that member. Holds the view it has saved, the view up to which it has stored its acknowledged entries,
+//!   and a counter.
+//! - `alive/<role>/<id>`: attached to a lease. A member without one is shown as away but stays in the ring.
 //!
-//! A member has two files in its data directory: `ring` is the last view, which others keep too, and `member` says who it is. All of this is JSON; fields that a later version adds have
-//! defaults.
+//! A member has two files in its data directory: `ring` holds the last view, which non-members also save, and `member` holds its identity.
+//! All of this is JSON, and fields added by later versions have defaults.
 
 mod claims;
 pub mod conformance;
@@ -42,7 +44,8 @@ pub use view::View;
 use skald_model::{Labels, TenantId};
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// Where a stream stands on the ring: with those streams of its tenant that have the same remainder by `parts`. The streams of a tenant with one part lie together.
+/// A stream's position on the ring. A tenant's streams share a token if their fingerprints are equal modulo `parts`, so with one part they
+/// all do.
 pub fn stream_token(tenant: &TenantId, labels: &Labels, parts: u64) -> u32 {
     let mut hasher = Xxh3Default::new();
     hasher.update(tenant.as_str().as_bytes());

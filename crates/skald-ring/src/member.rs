@@ -1,30 +1,28 @@
 use serde::{Deserialize, Serialize};
 use skald_model::{DiskId, Timestamp};
 
-/// What a member does.
+/// A member's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum MemberState {
     /// New: takes no pushes yet.
     Joining,
-    /// Takes pushes and answers.
+    /// Serves pushes and queries.
     Active,
-    /// Takes no pushes, still answers.
+    /// Serves queries but not pushes.
     Leaving,
-    /// Its disk is gone, and with it one copy of what only ingesters hold.
+    /// Its disk is gone, and with it one copy of the entries not yet uploaded.
     Lost,
 }
 
 /// A member of the ring: an ingester with its disk. The same name with another disk is another member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its name.
     pub id: String,
     /// `host:port` of its gRPC service.
     pub address: String,
-    /// What fails together with it, such as an availability zone. Empty: nothing but itself.
+    /// Its failure domain, such as an availability zone. If empty, the member is its own zone.
     pub zone: String,
-    /// What it does.
     pub state: MemberState,
     /// Identity of its data directory.
     #[serde(with = "disk_text")]
@@ -37,15 +35,15 @@ pub struct Member {
     pub registered: Timestamp,
     /// Number of the first view that has this member.
     pub since: u64,
-    /// Number of the first view that calls it lost, 0 for none.
+    /// Number of the first view that marks it lost, or 0.
     #[serde(default)]
     pub lost_since: u64,
-    /// Whether it said so lately. Not part of what is stored: who is only known from a file is taken to be alive until etcd says otherwise.
+    /// Whether its lease is current. Not stored: a member loaded from a file counts as alive until etcd says otherwise.
     #[serde(skip, default = "yes")]
     pub is_alive: bool,
 }
 
-/// What fails at once. Members without a zone are one each.
+/// A failure domain. A member without a zone forms its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Zone<'a> {
     Named(&'a str),
@@ -68,7 +66,7 @@ impl Member {
         self.state == MemberState::Lost
     }
 
-    /// What it does, for people: `ACTIVE`, or `ACTIVE, away`.
+    /// The state for display, such as `ACTIVE` or `ACTIVE, away`.
     pub fn describe(&self) -> String {
         let state = format!("{:?}", self.state).to_uppercase();
         if self.is_alive || self.is_lost() { state } else { format!("{state}, away") }
@@ -79,7 +77,7 @@ fn yes() -> bool {
     true
 }
 
-/// Identities of disks as everywhere else: hexadecimal digits.
+/// Serialises disk ids in their usual hexadecimal form.
 pub(crate) mod disk_text {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
     use skald_model::DiskId;
@@ -106,7 +104,7 @@ mod nanoseconds {
     }
 }
 
-/// Tokens as one text of eight digits each: they are most of what a ring holds.
+/// Serialises tokens as one string with eight hex digits each, since they make up most of a ring.
 mod hex {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 

@@ -18,25 +18,25 @@ use tracing::{debug, warn};
 /// How often a member raises its counter.
 const RAISE_EVERY: Duration = Duration::from_secs(60);
 
-/// What an ingester says of itself when it joins.
+/// The details with which an ingester joins.
 #[derive(Debug, Clone)]
 pub struct Registration {
-    /// Its name, which it keeps when it starts again.
+    /// Its name, stable across restarts.
     pub id: String,
     /// `host:port` by which others reach its gRPC port.
     pub address: String,
-    /// What fails together with it. Empty: nothing but itself.
+    /// Its failure domain. If empty, the member is its own zone.
     pub zone: String,
-    /// Copies of each entry, where this one is the first of the ring.
+    /// The replication factor, used only if this member creates the ring.
     pub copies: usize,
-    /// Where it keeps the last view, and who it is.
+    /// Where it saves the last view and its identity.
     pub data_dir: PathBuf,
     /// Identity of that directory.
     pub disk: DiskId,
 }
 
-/// The place of an ingester in the ring. A task makes the ring say what the ingester wants, whatever happens to etcd meanwhile; dropping this does not end it, only
-/// [`Membership::leave`] and [`Membership::stop`] do.
+/// An ingester's place in the ring. A background task reconciles the ring with the ingester's desired state, across any etcd failure. Only
+/// [`Membership::leave`] and [`Membership::stop`] end the task; dropping this does not.
 pub struct Membership {
     ring: Ring,
     wanted: watch::Sender<Wanted>,
@@ -53,8 +53,8 @@ struct Wanted {
 }
 
 impl Membership {
-    /// Takes a place in the ring, or that which this name and disk had before, and returns at once: with the view that was in force when the ingester ended, where it
-    /// had one. The ingester is not asked for anything until [`Membership::serve`].
+    /// Joins the ring, or resumes the place that this name and disk had. Returns immediately, with the last saved view if there is one. The
+    /// ingester gets no requests until [`Membership::serve`].
     ///
     /// # Errors
     /// When the disk fails.
@@ -85,44 +85,43 @@ impl Membership {
         Ok(Membership { ring: ring.clone(), wanted, disk: disks, ended })
     }
 
-    /// Replay is done: the ingester answers from now on, and takes pushes as soon as a view that has it is on the disks of enough zones.
+    /// Call after replay. The ingester serves queries from now on, and pushes once a view that includes it is saved in enough zones.
     pub fn serve(&self) {
         self.wanted.send_modify(|wanted| wanted.aim = Aim::Serve);
     }
 
-    /// Takes no pushes from now on, and still answers.
+    /// Stops taking pushes but keeps serving queries.
     pub fn drain(&self) {
         self.wanted.send_modify(|wanted| wanted.aim = Aim::Drain);
     }
 
-    /// Gives the place up, and returns once the ring says so. Everything that the ingester acknowledged must be in the object store before.
+    /// Leaves the ring and waits until the ring reflects that. All acknowledged entries must already be in the object store.
     pub async fn leave(&self) {
         self.end(Aim::Leave).await;
     }
 
-    /// Is away from now on, and keeps its place. Returns once etcd knows, or does not answer.
+    /// Marks the member as down but keeps its place. Returns once etcd is updated or fails to respond.
     pub async fn stop(&self) {
         self.end(Aim::Stop).await;
     }
 
-    /// Everything that the ingester acknowledged before it saw the view `number` is in the object store. Lost members are remembered until all others have said so of
-    /// the view that tells of the loss.
+    /// Reports that everything acknowledged before seeing view `number` is in the object store. A lost member stays in the ring until all
+    /// others have reported this for the view that marked it lost.
     pub fn mark_stored(&self, number: u64) {
         self.wanted.send_modify(|wanted| wanted.stored = wanted.stored.max(number));
     }
 
-    /// Replay lost records: the disk counts as lost, and the ingester goes on under a new identity.
+    /// Reports that replay lost records. The disk counts as lost, and the ingester continues under a new identity.
     pub fn lose_records(&self) {
         self.wanted.send_modify(|wanted| wanted.has_lost_records = true);
     }
 
-    /// The identity under which the ingester takes pushes. It changes when the ring calls the one before lost: what was acknowledged under that one is to be stored
-    /// soon then.
+    /// The identity under which the ingester takes pushes. It changes when the ring marks the previous one lost. Entries acknowledged under
+    /// the old identity should then be stored promptly.
     pub fn disk(&self) -> watch::Receiver<DiskId> {
         self.disk.clone()
     }
 
-    /// The ring that this is a place in.
     pub fn ring(&self) -> &Ring {
         &self.ring
     }
@@ -139,9 +138,9 @@ struct Task {
     /// Number of the view on the disk.
     saved_number: u64,
     identity: Identity,
-    /// What the counter was on the disk that the ingester found, until it was compared with that of the ring.
+    /// The counter found on disk at startup. Cleared once it has been compared with the ring's.
     counter_at_start: Option<u64>,
-    /// When the counter was raised last.
+    /// When the counter was last incremented.
     raised: Option<Duration>,
     presence: Presence,
     me: Me,
@@ -164,7 +163,7 @@ impl Task {
             match self.tell().await {
                 Ok(true) if self.me.aim == Aim::Leave => break,
                 Ok(_) => {}
-                // Whoever follows the ring says that etcd is away.
+                // The task that watches the ring already warns when etcd is unreachable.
                 Err(error) => debug!(error = &error as &dyn Error, "cannot tell the ring"),
             }
             tokio::select! {
@@ -177,7 +176,7 @@ impl Task {
         end.send_replace(true);
     }
 
-    /// Keeps on the disk what must be there before others hear of it.
+    /// Persists the state that must be on disk before it is announced.
     async fn save(&mut self) -> io::Result<()> {
         let view = self.ring.view();
         if view.number > self.saved_number {
@@ -205,16 +204,16 @@ impl Task {
         Ok(())
     }
 
-    /// Makes the records say what the ingester wants. Whether they do.
+    /// Reconciles the records with the desired state. Returns whether they now match.
     async fn tell(&mut self) -> Result<bool, RingError> {
-        // This needs no etcd where the log lost records: nobody may take the disk for whole meanwhile.
+        // After WAL records were lost, renew without waiting for etcd, so that the disk is never treated as intact.
         if self.has_lost_disk()
             && let Err(error) = self.renew().await
         {
             warn!(%error, "cannot begin anew under another identity");
             return Ok(false);
         }
-        // Who it is must be on the disk before others hear of it. Another process may be alive under this name, or one that died just now: nothing is said of that.
+        // The identity must be on disk before it is announced. Also wait while another process, alive or just crashed, holds this name.
         if self.raised.is_none() || self.ring.look(|known| known.revision == 0) || self.presence.is_taken(&self.ring) {
             return Ok(false);
         }
@@ -231,7 +230,7 @@ impl Task {
         }
         let (me, seams) = (self.me.clone(), self.ring.seams().clone());
         let next = |known: &Known| rules::next(known, &me, seams.clock.now(), seams.random.as_ref());
-        // All records are read again before a change: only if there is one.
+        // A change rereads all records, so first check that one is needed.
         if self.ring.look(|known| next(known).is_some()) {
             self.ring.change(|known| Ok(next(known))).await?;
         }
@@ -248,7 +247,7 @@ impl Task {
         })
     }
 
-    /// Goes on with a new identity. The ring calls the old one lost as soon as it hears of the new.
+    /// Switches to a new identity. The ring marks the old one lost as soon as it sees the new one.
     async fn renew(&mut self) -> io::Result<()> {
         let disk = DiskId(self.ring.seams().random.next_id());
         self.become_known_as(Identity { disk, counter: 1 }).await?;
@@ -259,13 +258,13 @@ impl Task {
         Ok(())
     }
 
-    /// Puts the member's own record, where it has changed.
+    /// Writes the member's own record if it has changed.
     async fn report(&self) -> Result<(), RingError> {
         let (view, wanted) = (self.ring.view(), *self.wanted.borrow());
         let disk = self.identity.disk;
         let progress = self.ring.look(|known| {
             let told = known.progress_of(&self.me.id).filter(|progress| progress.disk == disk);
-            // What was stored before the last start still is.
+            // Keep the progress reported before the last restart.
             let stored = told.map_or(0, |told| told.stored).max(wanted.stored);
             let (counter, saved, offer) = (self.identity.counter, self.saved_number, offer(known, &view, disk));
             let progress = Progress { disk, counter, saved, stored, offer };

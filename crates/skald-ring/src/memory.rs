@@ -1,4 +1,4 @@
-//! The records in the memory of one process, for simulations and tests: with the ways in which etcd fails.
+//! In-memory records with etcd's failure modes, for simulations and tests.
 
 use crate::records::{Change, Changed, Expected, Lease, Record, Records, RecordsError, Snapshot};
 use async_trait::async_trait;
@@ -24,7 +24,7 @@ struct State {
     stored: Stored,
     watchers: Vec<UnboundedSender<Result<Changed, RecordsError>>>,
     is_away: bool,
-    /// Leases that there ever were: no number comes twice.
+    /// Total leases granted, so that ids are never reused.
     granted: i64,
 }
 
@@ -32,7 +32,7 @@ struct State {
 struct Stored {
     revision: u64,
     records: BTreeMap<String, Record>,
-    /// All changes, but for those up to `compacted`.
+    /// All changes after revision `compacted`.
     history: Vec<Changed>,
     compacted: u64,
     leases: BTreeMap<Lease, Term>,
@@ -40,7 +40,7 @@ struct Stored {
 
 impl Default for Stored {
     fn default() -> Self {
-        // As in etcd: 0 is no revision.
+        // As in etcd, 0 is not a valid revision.
         Stored { revision: 1, records: BTreeMap::new(), history: Vec::new(), compacted: 0, leases: BTreeMap::new() }
     }
 }
@@ -51,7 +51,7 @@ struct Term {
     ttl: Duration,
 }
 
-/// All that was stored at one moment.
+/// A snapshot of the store.
 pub struct Backup(Stored);
 
 impl MemoryRecords {
@@ -59,19 +59,19 @@ impl MemoryRecords {
         MemoryRecords { clock, spawner, state: Arc::default() }
     }
 
-    /// From now on nothing is answered, or it is again. Watches end. Leases run on.
+    /// Makes the store unreachable, or reachable again. Watches end, and leases keep expiring.
     pub fn set_away(&self, is_away: bool) {
         let mut state = self.state.lock();
         state.is_away = is_away;
         state.disconnect();
     }
 
-    /// All that is stored now.
+    /// Takes a snapshot of the store.
     pub fn back_up(&self) -> Backup {
         Backup(self.state.lock().stored.clone())
     }
 
-    /// Holds what it held at an earlier time, as if nothing had happened since. Leases begin anew. Watches end.
+    /// Rolls the store back to `backup`. Lease timers restart and watches end.
     pub fn restore(&self, backup: &Backup) {
         let now = self.clock.monotonic();
         let mut state = self.state.lock();
@@ -83,12 +83,12 @@ impl MemoryRecords {
         leases.into_iter().for_each(|lease| self.watch_over(lease));
     }
 
-    /// Holds nothing, as a new store does. Watches end.
+    /// Resets the store to empty. Watches end.
     pub fn empty(&self) {
         self.restore(&Backup(Stored::default()));
     }
 
-    /// Forgets how the records came to be what they are.
+    /// Discards the change history.
     pub fn compact(&self) {
         let stored = &mut self.state.lock().stored;
         stored.history.clear();
@@ -107,7 +107,7 @@ impl MemoryRecords {
         if state.is_away { Err(failure(operation, "the store is away")) } else { Ok(state) }
     }
 
-    /// Ends the lease once its time has come.
+    /// Spawns a task that expires the lease.
     fn watch_over(&self, lease: Lease) {
         let (clock, state) = (self.clock.clone(), self.state.clone());
         let task = async move {

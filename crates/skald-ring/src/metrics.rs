@@ -7,12 +7,11 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// The ring as it is when it is asked for.
+/// Reports the current view at scrape time.
 #[derive(Debug)]
 struct RingMetrics(watch::Receiver<Arc<View>>);
 
 impl Ring {
-    /// Registers the metrics of the ring.
     pub fn register_metrics(&self, registry: &mut Registry) {
         registry.register_collector(Box::new(RingMetrics(self.views())));
     }
@@ -34,7 +33,7 @@ impl Collector for RingMetrics {
     }
 }
 
-/// Members by what they do. Those that are away are counted as such alone.
+/// Counts members by state. Members that are down count only as `away`.
 fn counts(view: &View) -> [(&'static str, usize); 5] {
     let count = |state| view.members.iter().filter(|member| member.state == state && (member.is_alive || member.is_lost())).count();
     let states = [

@@ -1,19 +1,19 @@
-//! A view that etcd lost and that no member has saved: only a querier or distributor remembers it, and nobody will ever put it back.
+//! Detects a view that etcd lost and no member saved. Only a querier or distributor remembers it, so it will never be restored.
 
 use crate::known::Known;
 use crate::{Member, View};
 use skald_model::DiskId;
 use std::collections::BTreeMap;
 
-/// A member raises its counter every minute. The first raise may have been under way before it saw what etcd has now.
+/// Members increment their counter every minute. The first increment may have started before the member saw etcd's current state.
 const RAISES: u64 = 2;
 
-/// The counter of each member when it was first seen beside a ring that lacks the view in force.
+/// Each member's counter when first seen while etcd lacked our view.
 #[derive(Default)]
 pub(crate) struct Doubt(BTreeMap<DiskId, u64>);
 
 impl Doubt {
-    /// Whether every member of `view` has come back on another disk, or goes on with the ring in etcd and offers no other.
+    /// Whether every member of `view` has either returned with another disk, or accepted the ring in etcd without offering another.
     pub(crate) fn is_orphaned(&mut self, known: &Known, view: &View) -> bool {
         if view.number == 0 || known.includes(view.name()) {
             self.0.clear();
@@ -25,7 +25,7 @@ impl Doubt {
                 told.disk == member.disk && (told.offer.is_some() || told.counter < first + RAISES)
             })
         };
-        // Counted, so that every counter is noted at the first look.
+        // `count` does not short-circuit, so the first call records every member's counter.
         view.members.iter().filter(|member| !member.is_lost()).filter(may_have_it).count() == 0
     }
 }

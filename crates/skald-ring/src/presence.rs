@@ -1,4 +1,4 @@
-//! Saying that a process is alive: a record that hangs on a lease.
+//! Process liveness, as a record attached to a lease.
 
 use crate::Ring;
 use crate::known::{Holder, Role};
@@ -8,20 +8,20 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tracing::warn;
 
-/// After this time of silence a process is away.
+/// A process counts as down after this long without renewing its lease.
 const TTL: Duration = Duration::from_secs(15);
-/// How often it speaks.
+/// Lease renewal interval.
 pub(crate) const EVERY: Duration = Duration::from_secs(5);
 
 /// The record of one process.
 pub(crate) struct Presence {
     record: String,
-    /// What no other process has as long as this one runs: a locked disk, a port.
+    /// A resource exclusive to this process while it runs: a locked disk or a port.
     owns: Vec<u8>,
     /// Whether it was known to be alive before.
     was_known: bool,
     lease: Option<Lease>,
-    /// When the lease was last kept, by the monotonic clock.
+    /// Monotonic time of the last lease renewal.
     kept: Duration,
     has_warned: bool,
 }
@@ -31,13 +31,13 @@ impl Presence {
         Presence { record: role.record(id), owns, was_known: false, lease: None, kept: Duration::ZERO, has_warned: false }
     }
 
-    /// The lease of an earlier process that had what this one has now: it is dead.
+    /// The lease of an earlier process that held our exclusive resource, and so must be dead.
     fn of_the_dead(&self, ring: &Ring) -> Option<Lease> {
         let is_dead = |holder: &&Holder| Some(holder.lease) != self.lease && holder.owns == self.owns;
         ring.look(|known| known.holder(&self.record).filter(is_dead).map(|holder| holder.lease)).filter(|_| !self.was_known)
     }
 
-    /// Whether another process is alive under this name, or one that ended just now.
+    /// Whether another process, alive or just exited, holds this name.
     pub(crate) fn is_taken(&mut self, ring: &Ring) -> bool {
         let holder = ring.look(|known| known.holder(&self.record).map(|holder| holder.lease));
         let is_taken = holder.is_some() && holder != self.lease && self.of_the_dead(ring).is_none();
@@ -48,7 +48,7 @@ impl Presence {
         is_taken
     }
 
-    /// Says that the process is alive, where that is due.
+    /// Creates or renews the liveness record if needed.
     pub(crate) async fn keep(&mut self, ring: &Ring) -> Result<(), RecordsError> {
         let (records, now) = (ring.records(), ring.seams().clock.monotonic());
         let is_seen = self.lease.is_some() && ring.look(|known| known.holder(&self.record).map(|holder| holder.lease)) == self.lease;
@@ -76,7 +76,7 @@ impl Presence {
         Ok(())
     }
 
-    /// Says that it is not any more.
+    /// Revokes the lease, which deletes the record.
     pub(crate) async fn end(&mut self, ring: &Ring) -> Result<(), RecordsError> {
         match self.lease.take() {
             Some(lease) => ring.records().revoke(lease).await,
@@ -85,11 +85,12 @@ impl Presence {
     }
 }
 
-/// Says that this process is alive, until dropped.
+/// Announces this process as alive until dropped.
 pub struct Announcement(watch::Sender<()>);
 
 impl Announcement {
-    /// Returns once the others are told that it ends, or cannot be: who stays in the ring is sent requests, which a machine that is gone leaves unanswered.
+    /// Withdraws the announcement and waits until that succeeds or fails. A process left in the ring would be sent requests that go
+    /// unanswered once its machine is gone.
     pub async fn end(self) {
         self.0.send_replace(());
         self.0.closed().await;
@@ -97,17 +98,17 @@ impl Announcement {
 }
 
 impl Ring {
-    /// Counts this process among the distributors, which divide the limits of tenants. `address` is that of its HTTP port.
+    /// Announces this process as a distributor; distributors divide tenant limits between them. `address` is its HTTP address.
     pub fn announce_distributor(&self, id: &str, address: &str) -> Announcement {
         self.announce(Role::Distributor, id, address)
     }
 
-    /// Counts this process among the rulers, which share the rules. `address` is that of its HTTP port.
+    /// Announces this process as a ruler; rulers share the rules. `address` is its HTTP address.
     pub fn announce_ruler(&self, id: &str, address: &str) -> Announcement {
         self.announce(Role::Ruler, id, address)
     }
 
-    /// Counts this process among the queriers, which share large queries. `address` is that of its gRPC port.
+    /// Announces this process as a querier; queriers share large queries. `address` is its gRPC address.
     pub fn announce_querier(&self, id: &str, address: &str) -> Announcement {
         self.announce(Role::Querier, id, address)
     }
@@ -119,7 +120,7 @@ impl Ring {
             let mut heard = ring.heard();
             loop {
                 heard.mark_unchanged();
-                // Whoever follows the ring says that etcd is away.
+                // The task that watches the ring already warns when etcd is unreachable.
                 let _ = presence.keep(&ring).await;
                 tokio::select! {
                     _ = heard.changed() => {}

@@ -1,11 +1,11 @@
-//! Where etcd lost the ring, or a part of its changes, members say which view they have, and the newest is put back whole.
+//! Restores the ring after etcd loses it or some of its changes. Members offer their views, and the newest is written back.
 
 use crate::known::{Known, Offer};
 use crate::rules::lose;
 use crate::{Member, MemberState, View};
 use skald_model::DiskId;
 
-/// What the member of `disk` has of the ring, if that is asked for: because etcd has another one than this member, or than one that said so.
+/// The offer from the member with `disk`. One is needed if etcd's ring lacks this member's view or a view that another has offered.
 pub(crate) fn offer(known: &Known, view: &View, disk: DiskId) -> Option<Offer> {
     let name = view.name();
     if known.includes(name) && !known.is_disputed() {
@@ -15,8 +15,8 @@ pub(crate) fn offer(known: &Known, view: &View, disk: DiskId) -> Option<Offer> {
     Some(Offer { replaces: known.view_revision, name, view: (!is_offered).then(|| view.as_stored()) })
 }
 
-/// The newest view that was offered, as soon as so many of its members said what they have that no newer one can be unheard of. What became of the ring in etcd
-/// meanwhile is joined with it.
+/// The newest offered view, once enough of its members have responded to rule out a newer one. Changes made in etcd in the meantime are
+/// merged into it.
 pub(crate) fn put_back(known: &Known) -> Option<View> {
     let offered: Vec<&View> = known.offers().filter_map(|(_, offer)| offer.view.as_ref()).collect();
     let is_whole = known.offers().all(|(_, offer)| known.includes(offer.name) || offered.iter().any(|view| view.includes(offer.name)));
@@ -25,7 +25,7 @@ pub(crate) fn put_back(known: &Known) -> Option<View> {
     lost.sort_by_key(|view| view.name());
     lost.dedup_by_key(|view| view.name());
     let has_answered = |member: &Member| known.offers().any(|(disk, _)| disk == member.disk);
-    // Disks that were lost by then have not saved a newer one either.
+    // Disks that were already lost cannot have saved a newer view.
     let is_heard = |view: &&View| view.can_lack(|member| !member.is_lost() && !has_answered(member));
     if lost.is_empty() || !is_whole || !lost.iter().all(is_heard) {
         return None;
@@ -38,19 +38,19 @@ pub(crate) fn put_back(known: &Known) -> Option<View> {
     Some(lost.into_iter().fold(back, |back, other| join(known, back, other)))
 }
 
-/// `view` with those who are members of `other` alone, and what was lost there.
+/// Adds to `view` the members and losses that only `other` has.
 fn join(known: &Known, view: View, other: &View) -> View {
     let mut members = view.members.clone();
     for member in &other.members {
         if members.iter().all(|own| own.disk != member.disk) {
-            // Who has not taken pushes waits until this view is saved.
+            // A member that has not taken pushes yet must wait until this view is saved.
             let since = if member.state == MemberState::Joining { view.number } else { member.since };
             members.push(Member { since, ..member.clone() });
         } else if member.is_lost() {
             lose(&mut members, view.number, |own| own.disk == member.disk);
         }
     }
-    // Of two disks with one name, that one is there of which its member speaks.
+    // If two disks share a name, keep the one that the member currently reports.
     let ids: Vec<String> = members.iter().filter(|member| !member.is_lost()).map(|member| member.id.clone()).collect();
     let is_old = |member: &Member| known.progress_of(&member.id).is_some_and(|progress| progress.disk != member.disk);
     lose(&mut members, view.number, |member| ids.iter().filter(|id| **id == member.id).count() > 1 && is_old(member));

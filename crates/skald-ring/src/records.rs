@@ -1,4 +1,4 @@
-//! The store of records that all processes of a cluster share: as much of etcd as the ring needs.
+//! The key-value store shared by a cluster: the subset of etcd that the ring needs.
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
@@ -6,25 +6,25 @@ use skald_model::ErrorKind;
 use std::error::Error;
 use std::time::Duration;
 
-/// Records with names, which change in transactions, and can be watched. Every change gives the store the next revision. Names are relative to the cluster's.
+/// Named records with transactions and watches. Every change increments the store's revision. Names are relative to the cluster's prefix.
 ///
-/// Implemented by etcd (`skald-etcd`) and by [`crate::MemoryRecords`]; [`crate::conformance`] is what both keep to.
+/// Implemented by etcd (`skald-etcd`) and by [`crate::MemoryRecords`]. Both pass [`crate::conformance`].
 #[async_trait]
 pub trait Records: Send + Sync + 'static {
-    /// All records at one moment.
+    /// A consistent snapshot of all records.
     async fn read(&self) -> Result<Snapshot, RecordsError>;
 
-    /// Makes all changes at once, if all `expected` holds; else none, and gives false. After an error they may have been made.
+    /// Applies `changes` atomically if all of `expected` holds, and otherwise returns `false`. After an error they may have been applied.
     async fn commit(&self, expected: &[Expected<'_>], changes: Vec<Change>) -> Result<bool, RecordsError>;
 
-    /// All changes after `revision`, in order: what one transaction changed comes together. Ends with an error when the connection breaks, or when changes
-    /// after `revision` are forgotten already.
+    /// Streams all changes after `revision` in order, keeping each transaction's changes together. Ends with an error if the connection
+    /// breaks or those changes have been compacted.
     async fn watch(&self, revision: u64) -> Result<BoxStream<'static, Result<Changed, RecordsError>>, RecordsError>;
 
-    /// A new lease. Records put under it go when nobody kept it alive for `ttl`.
+    /// Grants a lease. Its records are deleted if it is not renewed within `ttl`.
     async fn grant(&self, ttl: Duration) -> Result<Lease, RecordsError>;
 
-    /// Keeps a lease for its whole time again. False when it is over.
+    /// Renews a lease for its full TTL. Returns `false` if it has expired.
     async fn keep_alive(&self, lease: Lease) -> Result<bool, RecordsError>;
 
     /// Ends a lease, and removes its records.
@@ -45,13 +45,13 @@ pub struct Record {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Of the store: changes after it are not in `records`.
+    /// The store's revision. Later changes are not in `records`.
     pub revision: u64,
-    /// By name.
+    /// Sorted by name.
     pub records: Vec<Record>,
 }
 
-/// What a transaction wants to find.
+/// A precondition of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expected<'a> {
     pub name: &'a str,
@@ -66,7 +66,7 @@ pub enum Change {
         value: Vec<u8>,
         lease: Option<Lease>,
     },
-    /// Nothing happens where there is no such record.
+    /// Does nothing if the record does not exist.
     Delete {
         name: String,
     },
@@ -81,18 +81,17 @@ pub struct Changed {
     pub deleted: Vec<String>,
 }
 
-/// The store did not do what it was asked to, or does not answer.
+/// A request to the store failed or got no response.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation} the records of the ring")]
 pub struct RecordsError {
-    /// What was tried: a verb.
+    /// A verb for the error message.
     pub operation: &'static str,
     #[source]
     pub source: Box<dyn Error + Send + Sync>,
 }
 
 impl RecordsError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::Unavailable
     }

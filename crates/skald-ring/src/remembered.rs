@@ -1,4 +1,4 @@
-//! The last view of a process that is no member, for a start without etcd.
+//! Saves a non-member's last view, so that it can start without etcd.
 
 use crate::Ring;
 use crate::saved::Saved;
@@ -8,7 +8,7 @@ use std::path::Path;
 use tracing::warn;
 
 impl Ring {
-    /// Begins with the view that `data_dir` has from an earlier process, and keeps the newest there. Members do this themselves.
+    /// Loads the view saved in `data_dir` and keeps saving newer ones there. Members do this themselves.
     pub fn remember(&self, data_dir: &Path) {
         let saved = Saved::new(self.seams().disk.clone(), data_dir);
         match saved.load_view() {

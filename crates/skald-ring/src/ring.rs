@@ -16,10 +16,10 @@ use tracing::{debug, info, warn};
 
 /// Pauses between attempts to reach etcd.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(10)];
-/// Longest pause before a change is tried again that another process was faster with.
+/// Maximum pause before retrying a change that lost a race.
 const COLLISION: Duration = Duration::from_millis(200);
 
-/// The ring as this process knows it, kept true in the background for as long as the process runs. Clones share it.
+/// This process's copy of the ring, kept current by a background task for the life of the process. Clones share it.
 #[derive(Clone)]
 pub struct Ring(Arc<Shared>);
 
@@ -27,11 +27,11 @@ struct Shared {
     records: Arc<dyn Records>,
     seams: Seams,
     state: Mutex<State>,
-    /// The view in force.
+    /// The current view.
     view: watch::Sender<Arc<View>>,
-    /// Changes whenever any record did.
+    /// Signalled on every record change.
     heard: watch::Sender<()>,
-    /// Held by the one that reads all records because it is behind. Many may want to at once.
+    /// Held while rereading all records to catch up, so that concurrent callers can share a read.
     catching_up: tokio::sync::Mutex<()>,
     /// How many such reads have begun.
     caught_up: AtomicU64,
@@ -40,9 +40,9 @@ struct Shared {
 #[derive(Default)]
 struct State {
     known: Known,
-    /// How often the records were watched anew. What was read before does not count then: a store that was restored has lower revisions.
+    /// Counts watch restarts. Reads from before a restart are discarded, because a restored store has lower revisions.
     watch: u64,
-    /// The view in force is that of an earlier process, which was no member: any ring that etcd has goes before it.
+    /// The current view was saved by an earlier non-member process, so any ring in etcd takes precedence.
     is_kept: bool,
     doubt: Doubt,
 }
@@ -53,7 +53,7 @@ pub enum RingError {
     /// etcd does not answer.
     #[error(transparent)]
     Records(#[from] RecordsError),
-    /// A later version wrote it, or somebody else.
+    /// It was written by a later version or another program.
     #[error("the ring in etcd is not readable")]
     Unreadable(#[source] Box<dyn Error + Send + Sync>),
     /// etcd has an older ring than others know.
@@ -67,19 +67,18 @@ pub enum RingError {
     /// etcd does not have the ring that this process knows.
     #[error("etcd lost the ring, or a part of its changes, which its members are putting back")]
     Contested,
-    /// Nobody has this name.
+    /// No member has this name.
     #[error("the ring has no member '{0}'")]
     NoMember(String),
-    /// Only those that are gone can be forgotten.
+    /// A live member cannot be forgotten.
     #[error("'{0}' is alive: stop it first, or let it leave")]
     Alive(String),
-    /// Not a number of copies.
+    /// The replication factor is out of range.
     #[error("a ring keeps between 1 and {MAX_COPIES} copies, not {0}")]
     Copies(usize),
 }
 
 impl RingError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Records(error) => error.kind(),
@@ -97,7 +96,7 @@ impl From<Unreadable> for RingError {
 }
 
 impl Ring {
-    /// Begins to follow the ring. Until something is known of it, its view has the number 0 and no members.
+    /// Starts watching the ring. Until it is loaded, the view has number 0 and no members.
     pub fn open(records: Arc<dyn Records>, seams: Seams) -> Self {
         let ring = Ring(Arc::new(Shared {
             records,
@@ -112,27 +111,27 @@ impl Ring {
         ring
     }
 
-    /// The view in force. Cheap.
+    /// The current view. Cheap.
     pub fn view(&self) -> Arc<View> {
         self.0.view.borrow().clone()
     }
 
-    /// Waits until the view in force is another than `seen`, and gives it.
+    /// Waits for a view other than `seen` and returns it.
     pub async fn changed(&self, seen: &Arc<View>) -> Arc<View> {
         let mut views = self.views();
         let changed = views.wait_for(|view| !Arc::ptr_eq(view, seen)).await;
         changed.map_or_else(|_| seen.clone(), |view| view.clone())
     }
 
-    /// A view with this number or a higher one: others know of it. Reads the ring if this process does not.
+    /// Returns a view numbered at least `number`, which another process has reported. Reads the ring if ours is older.
     ///
     /// # Errors
-    /// When etcd does not answer, or has no such view. No answer is complete then.
+    /// When etcd is unreachable or has no such view. No query result counts as complete then.
     pub async fn catch_up(&self, number: u64) -> Result<Arc<View>, RingError> {
         if self.view().number < number {
             let before = self.0.caught_up.load(Ordering::Relaxed);
             let _turn = self.0.catching_up.lock().await;
-            // Another read that began meanwhile, and is done, has seen whatever this one would.
+            // Skip the read if another one started and finished while we waited.
             if self.0.caught_up.load(Ordering::Relaxed) == before {
                 self.0.caught_up.fetch_add(1, Ordering::Relaxed);
                 self.read().await?;
@@ -142,7 +141,7 @@ impl Ring {
         if view.number < number { Err(RingError::Behind { found: view.number, wanted: number }) } else { Ok(view) }
     }
 
-    /// Takes over a view that another process has, or that was saved, unless it is an older one of the same ring.
+    /// Adopts a saved view or one from another process, unless the current view already includes it.
     pub fn adopt(&self, view: View) {
         let state = self.0.state.lock();
         if !self.view().includes(view.name()) {
@@ -150,7 +149,7 @@ impl Ring {
         }
     }
 
-    /// [`Ring::adopt`] for as long as etcd does not answer.
+    /// Like [`Ring::adopt`], but only until etcd responds.
     pub fn adopt_for_now(&self, view: View) {
         if self.look(|known| known.revision == 0) {
             self.0.state.lock().is_kept = true;
@@ -163,17 +162,17 @@ impl Ring {
         self.look(|known| known.holders(Role::Distributor).count()).max(1)
     }
 
-    /// Where the HTTP ports of the distributors are that are alive.
+    /// HTTP addresses of the live distributors.
     pub fn distributor_addresses(&self) -> Vec<String> {
         self.addresses(Role::Distributor)
     }
 
-    /// Where the HTTP ports of the rulers are that are alive.
+    /// HTTP addresses of the live rulers.
     pub fn ruler_addresses(&self) -> Vec<String> {
         self.addresses(Role::Ruler)
     }
 
-    /// Where the gRPC ports of the queriers are that are alive.
+    /// gRPC addresses of the live queriers.
     pub fn querier_addresses(&self) -> Vec<String> {
         self.addresses(Role::Querier)
     }
@@ -182,12 +181,12 @@ impl Ring {
         self.look(|known| known.holders(role).map(|holder| String::from_utf8_lossy(&holder.owns).into_owned()).collect())
     }
 
-    /// The highest number of delete requests that others told of.
+    /// The newest announced version of the delete requests.
     pub fn deletes(&self) -> u64 {
         self.look(|known| known.deletes)
     }
 
-    /// Tells all others of delete requests, unless they know of later ones.
+    /// Announces version `number` of the delete requests, unless a later one is already announced.
     ///
     /// # Errors
     /// When etcd does not answer.
@@ -202,8 +201,8 @@ impl Ring {
         }
     }
 
-    /// For an operator who knows that the member `id` is gone for good: it counts as lost from now on, and its record goes once all others stored what they had.
-    /// Said again of one that is lost, the record goes at once.
+    /// Marks member `id` as lost, for an operator who knows it is permanently gone. Its record is removed once all other members have
+    /// stored their entries. Calling this for an already lost member removes it immediately.
     ///
     /// # Errors
     /// When there is no such member, it is alive, or etcd does not have the ring.
@@ -211,10 +210,10 @@ impl Ring {
         self.change(|known| rules::forget(known, id)).await
     }
 
-    /// Lets each entry that comes from now on be kept by `copies` ingesters.
+    /// Sets the replication factor for new entries.
     ///
     /// # Errors
-    /// When that is not a number of copies, or etcd does not have the ring.
+    /// When `copies` is out of range, or etcd does not have the ring.
     pub async fn set_copies(&self, copies: usize) -> Result<(), RingError> {
         if !(1..=MAX_COPIES).contains(&copies) {
             return Err(RingError::Copies(copies));
@@ -222,12 +221,12 @@ impl Ring {
         self.change(|known| Ok(rules::set_copies(known, copies))).await
     }
 
-    /// Whether this process may keep a push that was sent by the view `number` to these disks. If not, its sender has to read the ring again.
+    /// Whether this process may accept a push routed to `disks` by view `number`. If not, the sender must reread the ring.
     pub async fn allows(&self, number: u64, disks: &[DiskId]) -> bool {
         let is_known = |view: &View| disks.iter().all(|disk| view.has_disk(*disk));
         let mut view = self.view();
         if view.number < number && !is_known(&view) {
-            // Who cannot catch up decides by what is known here.
+            // If catching up fails, decide with the view we have.
             let _ = self.catch_up(number).await;
             view = self.view();
         }
@@ -246,25 +245,25 @@ impl Ring {
         self.0.records.as_ref()
     }
 
-    /// Tells of every change of any record.
+    /// Subscribes to changes of any record.
     pub(crate) fn heard(&self) -> watch::Receiver<()> {
         self.0.heard.subscribe()
     }
 
-    /// Looks at the records as they are known.
+    /// Runs `at` on the cached records.
     pub(crate) fn look<T>(&self, at: impl FnOnce(&Known) -> T) -> T {
         at(&self.0.state.lock().known)
     }
 
-    /// Changes the ring to what `next` makes of the records, if anything. It is asked again when another process was faster.
+    /// Replaces the ring with the view that `next` returns, if any. Calls `next` again after losing a race.
     ///
     /// # Errors
-    /// That of `next`, and when etcd does not have the ring that is known here.
+    /// When `next` fails, or etcd's ring does not include our view.
     pub(crate) async fn change(&self, next: impl Fn(&Known) -> Result<Option<View>, RingError>) -> Result<(), RingError> {
         self.replace(|known| if known.includes(self.view().name()) { next(known) } else { Err(RingError::Contested) }).await
     }
 
-    /// [`Ring::change`], whatever ring etcd has.
+    /// Like [`Ring::change`], without checking which ring etcd has.
     pub(crate) async fn replace(&self, next: impl Fn(&Known) -> Result<Option<View>, RingError>) -> Result<(), RingError> {
         loop {
             self.read().await?;
@@ -352,9 +351,9 @@ impl Ring {
         self.publish(&state.known, newest.unwrap_or(current));
     }
 
-    /// Puts `view` in force, with what is known of who is alive.
+    /// Makes `view` current, with the latest liveness information.
     fn publish(&self, known: &Known, view: Arc<View>) {
-        // Nothing was heard of etcd yet: whom to ask is found out by asking.
+        // Until etcd has responded, assume that every member is alive.
         let is_alive = |member: &Member| known.revision == 0 || known.is_alive(&member.id);
         let is_contested = view.number == 0 || (known.revision > 0 && !known.includes(view.name())) || known.is_disputed();
         let view = View { is_contested, ..view.with_alive(is_alive) };

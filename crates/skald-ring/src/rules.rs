@@ -1,4 +1,4 @@
-//! How the ring changes: from the records as they are to the next view. Each is asked by every member, and whoever is first makes the change.
+//! The ring's transition rules, from the current records to the next view. Every member evaluates them, and the first to commit wins.
 
 use crate::known::Known;
 use crate::member::Zone;
@@ -7,17 +7,17 @@ use skald_model::seam::Random;
 use skald_model::{DiskId, Timestamp};
 use std::collections::BTreeSet;
 
-/// What a member wants to be.
+/// A member's desired state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Aim {
-    /// Known, but not asked for anything yet.
+    /// Registered, but not serving yet.
     Join,
     Serve,
     /// Takes no pushes any more.
     Drain,
     /// Not a member.
     Leave,
-    /// Away, and still a member.
+    /// Down, but still a member.
     Stop,
 }
 
@@ -28,18 +28,18 @@ pub(crate) struct Me {
     pub address: String,
     pub zone: String,
     pub disk: DiskId,
-    /// For a ring that is new.
+    /// Used only when creating the ring.
     pub copies: usize,
     pub aim: Aim,
 }
 
-/// The ring as `me` wants it, with what else is due. None where that is what it is.
+/// The view with the desired state of `me` and any other due changes, or `None` if nothing changes.
 pub(crate) fn next(known: &Known, me: &Me, now: Timestamp, random: &dyn Random) -> Option<View> {
     let new = View::new(0, me.copies, Vec::new());
     let current = known.view.as_deref().unwrap_or(&new);
     let number = current.number + 1;
     let mut members = current.members.clone();
-    // The same name with another disk: what that one held is gone.
+    // A member with our name but another disk has lost its data.
     lose(&mut members, number, |member| member.id == me.id && member.disk != me.disk);
     match members.iter().position(|member| member.disk == me.disk) {
         Some(place) if me.aim == Aim::Leave => drop(members.remove(place)),
@@ -69,7 +69,7 @@ pub(crate) fn next(known: &Known, me: &Me, now: Timestamp, random: &dyn Random) 
     (view.members != current.members || view.earlier != current.earlier).then_some(view)
 }
 
-/// What an operator wants who says that the member `id` is gone for good: the first time it counts as lost, after that its record goes.
+/// Handles an operator declaring member `id` permanently gone. The first call marks it lost, the second removes it.
 pub(crate) fn forget(known: &Known, id: &str) -> Result<Option<View>, RingError> {
     let no_member = || RingError::NoMember(id.to_owned());
     let current = known.view.as_deref().ok_or_else(no_member)?;
@@ -87,13 +87,13 @@ pub(crate) fn forget(known: &Known, id: &str) -> Result<Option<View>, RingError>
     Ok(Some(current.followed_by(current.copies, members)))
 }
 
-/// Until all entries are in the object store that came before, answers are complete if they would be by the copies of either time.
+/// Until all earlier entries are in the object store, a query result must be complete under both the old and the new replication factor.
 pub(crate) fn set_copies(known: &Known, copies: usize) -> Option<View> {
     let current = known.view.as_deref().filter(|view| view.copies != copies)?;
     Some(current.followed_by(copies, current.members.clone()))
 }
 
-/// Members that never took a push lose nothing, and just go.
+/// Marks members as lost. Those that never took a push have nothing to lose and are just removed.
 pub(crate) fn lose(members: &mut Vec<Member>, number: u64, is_lost: impl Fn(&Member) -> bool) {
     members.retain(|member| !(is_lost(member) && member.state == MemberState::Joining));
     for member in members.iter_mut().filter(|member| !member.is_lost() && is_lost(member)) {
@@ -111,8 +111,8 @@ fn state(known: &Known, current: &View, member: &Member, aim: Aim) -> MemberStat
     }
 }
 
-/// Whether a view with what was new in view `since` lies on disks of so many zones that it can be put back from what is left of them. Those that are new themselves do
-/// not count, unless there are too few others.
+/// Whether view `since` or a later one is saved in enough zones to be restored from the survivors. Joining members count only if there are
+/// too few others.
 fn is_widely_saved(known: &Known, view: &View, since: u64) -> bool {
     let members = || view.members.iter().filter(|member| !member.is_lost());
     let old: Vec<&Member> = members().filter(|member| member.state != MemberState::Joining).collect();
@@ -123,8 +123,8 @@ fn is_widely_saved(known: &Known, view: &View, since: u64) -> bool {
     zones(&saved) >= view.quorum()
 }
 
-/// Without what was only kept until every member had stored what it acknowledged before: where entries were placed earlier, and lost members. With the disks of so many
-/// zones gone that entries may have had no other copy, all of those stay until somebody has looked at it.
+/// Drops earlier layouts and lost members once every member has stored the entries it acknowledged before them. If so many zones lost disks
+/// that entries may have had no other copy, the lost members stay until an operator steps in.
 fn without_done(known: &Known, view: View) -> View {
     let have_all_stored = |number| {
         let has_stored = |member: &Member| known.progress(member).is_some_and(|progress| progress.stored >= number);

@@ -1,4 +1,4 @@
-//! What a member keeps of the ring in its data directory: the last view, and who it is itself.
+//! The ring state in a member's data directory: the last view and the member's identity.
 
 use crate::View;
 use crate::member::disk_text;
@@ -21,10 +21,10 @@ pub(crate) struct Saved {
     folder: PathBuf,
 }
 
-/// Who a member is.
+/// A member's persistent identity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
-    /// Under which it takes pushes. At first that of its data directory.
+    /// The id under which it takes pushes. Initially that of its data directory.
     #[serde(with = "disk_text")]
     pub disk: DiskId,
     /// Raised every minute.
@@ -36,7 +36,8 @@ impl Saved {
         Saved { disk, folder: data_dir.to_owned() }
     }
 
-    /// What the directory `disk` holds. Where that is damaged the ring has to do without what the disk knew: its member begins anew, and the ring calls the disk lost.
+    /// Loads the state of the data directory with id `disk`. If it is damaged, the member starts over with a new identity and the ring
+    /// marks the disk lost.
     pub(crate) fn load(&self, disk: DiskId, random: &dyn Random) -> io::Result<(Identity, Option<View>)> {
         match (self.read(IDENTITY), self.read(VIEW)) {
             (Err(error), _) | (_, Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
@@ -47,7 +48,7 @@ impl Saved {
         }
     }
 
-    /// The last view, where the directory has one.
+    /// The last saved view, if any.
     pub(crate) fn load_view(&self) -> io::Result<Option<View>> {
         self.read(VIEW)
     }
@@ -70,7 +71,7 @@ impl Saved {
         serde_json::from_slice(&bytes).map(Some).map_err(damaged)
     }
 
-    /// By way of another name: after a crash the file is there as it was, or as it is now.
+    /// Writes a temporary file and renames it, so a crash leaves either the old or the new content.
     fn save(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
         let (path, fresh) = (self.folder.join(name), self.folder.join(format!("{name}.new")));
         match self.disk.remove_file(&fresh) {

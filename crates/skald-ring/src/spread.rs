@@ -1,14 +1,14 @@
-//! The tokens of new members, so that all keep about as much.
+//! Chooses tokens for new members so that load stays balanced.
 
 use crate::Member;
 use skald_model::seam::Random;
 
 /// Tokens of each member.
 pub const TOKENS: usize = 128;
-/// Keys of a ring.
+/// Size of the key space.
 const KEYS: u64 = 1 << 32;
 
-/// Keys up to and with `end` that a member owns.
+/// A member's range of keys, up to and including `end`.
 #[derive(Clone, Copy)]
 struct Span {
     end: u32,
@@ -16,8 +16,8 @@ struct Span {
     owner: usize,
 }
 
-/// Tokens for a new member of `zone` beside `members`. Within a zone each key has one owner, so the new one takes an equal part from all others there: again and again
-/// a piece of a long span of whoever owns the most. Members without a zone share the ring in the same way.
+/// Chooses tokens for a new member of `zone`. Each key has one owner per zone, so the new member takes an equal share from the others in
+/// its zone, by repeatedly splitting a long span of the member that owns most. Members without a zone are balanced as one group.
 pub fn tokens_for(zone: &str, members: &[Member], random: &dyn Random) -> Vec<u32> {
     let offset = random.next_u64();
     let neighbours: Vec<&Member> = members.iter().filter(|member| member.zone == zone && !member.tokens.is_empty()).collect();
@@ -33,7 +33,7 @@ pub fn tokens_for(zone: &str, members: &[Member], random: &dyn Random) -> Vec<u3
         let richest = (0..owned.len()).max_by_key(|owner| owned[*owner]).unwrap_or(0);
         let longest = spans.iter().filter(|span| span.owner == richest).map(|span| span.len).max().unwrap_or(0);
         let long = spans.iter_mut().filter(|span| span.owner == richest && span.len > 1 && span.len >= longest / 2);
-        // Any of them: with a rule, members would follow each other in the same order everywhere, and keep unequal parts of the second copies.
+        // Pick at random. A fixed rule would put members in the same order all around the ring and unbalance the second copies.
         let mut long: Vec<&mut Span> = long.collect();
         if long.is_empty() {
             break;
@@ -57,7 +57,7 @@ fn spans(members: &[&Member]) -> Vec<Span> {
     let span = |(end, owner): (u32, usize)| {
         let len = u64::from(end.wrapping_sub(before));
         before = end;
-        // The one token of a ring owns all of it.
+        // A single token owns the whole ring.
         Span { end, len: if len == 0 { KEYS } else { len }, owner }
     };
     claims.into_iter().map(span).collect()

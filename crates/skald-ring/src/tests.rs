@@ -1,4 +1,4 @@
-//! What the ring promises, by name.
+//! Tests of the ring's guarantees.
 
 mod cluster;
 mod etcd_fails;

@@ -6,32 +6,32 @@ use skald_model::DiskId;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The ring at one moment. It does not change: a change makes another view, with a higher number.
+/// An immutable snapshot of the ring. Each change creates a view with a higher number.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Plain", into = "Plain")]
 pub struct View {
-    /// Raised by every change of what follows, except of who is alive.
+    /// Incremented by every change except to liveness.
     pub number: u64,
-    /// Ingesters that keep each entry.
+    /// The replication factor.
     pub copies: usize,
-    /// Sorted by id; lost ones may have the id of another.
+    /// Sorted by id. A lost member may share its id with another.
     pub members: Vec<Member>,
-    /// Number of the first view with as many copies, and all members in the zones where they are now. Pushes by earlier views are to be refused: they may count on other
-    /// zones, or fewer.
+    /// Number of the first view with the current replication factor and zone assignment. Pushes routed by earlier views must be refused,
+    /// since they may rely on different or fewer zones.
     pub placed_since: u64,
-    /// By what entries were placed before, until all are in the object store.
+    /// Earlier layouts, kept until all entries placed by them are in the object store.
     pub(crate) earlier: Vec<Layout>,
-    /// Whether etcd lost some of what it had: it holds a ring that does not come from this one, or from that of a member, or none. Until that is put back nobody knows
-    /// who else is a member.
+    /// Whether etcd has lost data: its ring is missing, or does not descend from this view or a member's. Membership is uncertain until the
+    /// ring is restored.
     pub is_contested: bool,
-    /// Tells this view from others with the same number.
+    /// Distinguishes views with the same number.
     pub(crate) mark: u32,
-    /// The latest views that this one comes from.
+    /// This view's most recent ancestors.
     pub(crate) ancestors: Vec<Name>,
     pub(crate) claims: Claims,
 }
 
-/// What tells a view from all others.
+/// A view's unique id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Name(u64, u32);
 
@@ -40,13 +40,13 @@ impl Name {
     pub(crate) const NONE: Name = Name(0, 0);
 }
 
-/// How many copies there were, and in which zones.
+/// A past replication factor and zone assignment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Layout {
     /// Number of the first view without it.
     pub until: u64,
     copies: usize,
-    /// Of each disk.
+    /// The zone of each disk.
     zones: BTreeMap<String, String>,
 }
 
@@ -66,9 +66,9 @@ struct Plain {
     ancestors: Vec<Name>,
 }
 
-/// Copies that a ring may ask for.
+/// Maximum replication factor.
 pub(crate) const MAX_COPIES: usize = 9;
-/// How many changes a view remembers. Who comes back after more of them has to believe that the ring still is the same.
+/// How many changes back a view tracks its ancestors. Any older view is assumed to be an ancestor.
 const REMEMBERED: u64 = 64;
 
 impl View {
@@ -88,7 +88,7 @@ impl View {
         if is_placed_anew { next.after_layout_of(self) } else { next }
     }
 
-    /// Remembers that this view has what is in `other`.
+    /// Records `other` and its ancestors as ancestors of this view.
     pub(crate) fn coming_from(mut self, other: &View) -> View {
         self.ancestors.extend(other.ancestors.iter().copied().chain([other.name()]));
         self.ancestors.sort_unstable();
@@ -97,7 +97,7 @@ impl View {
         self
     }
 
-    /// Remembers by what entries were placed until `other` was replaced by this view.
+    /// Records the layout of `other`, which this view replaces.
     pub(crate) fn after_layout_of(mut self, other: &View) -> View {
         let zones = other.members.iter().map(|member| (member.disk.to_string(), member.zone.clone())).collect();
         self.earlier.push(Layout { until: self.number, copies: other.copies, zones });
@@ -105,7 +105,7 @@ impl View {
         self
     }
 
-    /// With the mark that tells it from all others: the hash of what it is and comes from.
+    /// Sets the mark to a hash of the view's content and ancestors.
     pub(crate) fn marked(self) -> View {
         let text = serde_json::to_vec(&self).expect("a view is plain data");
         View { mark: xxh3_64(&text) as u32, ..self }
@@ -115,12 +115,12 @@ impl View {
         Name(self.number, self.mark)
     }
 
-    /// Whether this view is the one of that name, or comes from it, as far as that is still known.
+    /// Whether this view is `name` or, as far as we can still tell, a descendant of it.
     pub(crate) fn includes(&self, name: Name) -> bool {
         name == Name::NONE || name == self.name() || name.0 + REMEMBERED < self.number || self.ancestors.contains(&name)
     }
 
-    /// The same view, with what is known of who is alive.
+    /// The same view with updated liveness.
     pub(crate) fn with_alive(&self, is_alive: impl Fn(&Member) -> bool) -> View {
         let members = self.members.iter().map(|member| Member { is_alive: is_alive(member), ..member.clone() }).collect();
         self.clone().with_members(members)
@@ -131,47 +131,47 @@ impl View {
         View { members, claims, ..self }
     }
 
-    /// The members that keep what has this token: as many as there are copies, of different zones, clockwise from it. Those that are away, not active or lost
-    /// are passed over. Fewer where there are not as many zones.
+    /// The replication set of `token`: the next `copies` members in distinct zones, clockwise, or fewer if there are not enough zones.
+    /// Skips members that are inactive or lost, and those that are down unless too many are.
     pub fn owners(&self, token: u32) -> Vec<&Member> {
         self.claims.of(self).owners(token, self.copies).into_iter().map(|place| &self.members[place]).collect()
     }
 
-    /// On how many disks an entry has to be before it is acknowledged.
+    /// The number of disks that must have an entry before it is acknowledged.
     pub fn quorum(&self) -> usize {
         quorum(self.copies)
     }
 
-    /// Names of the members that are missing where these disks have answered. A member that answers with another disk than the ring has of it is missing: it does not have
-    /// what that one had.
+    /// Names of the members whose disks are not in `answered`. A member that responds with a different disk counts as missing, because it
+    /// lacks the old disk's data.
     pub fn missing(&self, answered: &[DiskId]) -> Vec<&str> {
         self.members.iter().filter(|member| !answered.contains(&member.disk)).map(|member| member.id.as_str()).collect()
     }
 
-    /// Whether answers of all members but those named `missing` hold every acknowledged entry: those who are missing, the lost ones with them, lie in fewer zones
-    /// than each entry was acknowledged by.
+    /// Whether responses from all members except `missing` contain every acknowledged entry. They do if the missing and lost members span
+    /// fewer zones than a quorum.
     pub fn is_complete(&self, missing: &[&str]) -> bool {
         !self.is_contested && self.can_lack(|member| member.is_lost() || missing.contains(&member.id.as_str()))
     }
 
-    /// Whether these may be missing: they lie in fewer zones than each entry was acknowledged by.
+    /// Whether the missing members span fewer zones than a quorum, in the current and all earlier layouts.
     pub(crate) fn can_lack(&self, is_missing: impl Fn(&Member) -> bool) -> bool {
         let missing: Vec<&Member> = self.members.iter().filter(|member| is_missing(member)).collect();
         let zones: BTreeSet<Zone<'_>> = missing.iter().map(|member| member.zone()).collect();
         zones.len() < self.quorum() && self.earlier.iter().all(|layout| layout.can_lack(&missing))
     }
 
-    /// As it comes back from where it was stored.
+    /// The view as it would be after saving and loading.
     pub(crate) fn as_stored(&self) -> View {
         View { is_contested: false, ..self.with_alive(|_| true) }
     }
 
-    /// Whether `disk` is that of a member, and not lost: what is pushed to its owner and to this one may count on it.
+    /// Whether `disk` belongs to a member that is not lost, so that a push may count on it.
     pub fn has_disk(&self, disk: DiskId) -> bool {
         self.members.iter().any(|member| member.disk == disk && !member.is_lost())
     }
 
-    /// For each of the members, the part of all entries that it keeps: together they are as many as there are copies.
+    /// The fraction of all entries that each member holds. The fractions add up to the replication factor.
     pub fn shares(&self) -> Vec<f64> {
         self.claims.of(self).shares(self.members.len(), self.copies)
     }
@@ -179,7 +179,7 @@ impl View {
 
 impl Layout {
     fn can_lack(&self, missing: &[&Member]) -> bool {
-        // Who came later has nothing that was placed so.
+        // Members that joined later hold nothing placed by this layout.
         let zones = missing.iter().filter_map(|member| Some(Zone::of(self.zones.get(&member.disk.to_string())?, &member.id)));
         zones.collect::<BTreeSet<_>>().len() < quorum(self.copies)
     }

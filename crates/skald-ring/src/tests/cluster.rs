@@ -35,7 +35,7 @@ impl Cluster {
         Cluster { world, etcd, nodes: BTreeMap::new() }
     }
 
-    /// Ingesters that take pushes, of a zone each.
+    /// Starts active ingesters, each in its own zone.
     pub(super) fn with_ingesters(ids: &[&str]) -> Self {
         let mut cluster = Cluster::new();
         ids.iter().for_each(|id| cluster.start(id).serve());
@@ -68,7 +68,6 @@ impl Cluster {
         self.nodes.get_mut(id).expect("it was started").membership.insert(membership)
     }
 
-    /// The process dies.
     pub(super) fn kill(&mut self, id: &str) {
         self.nodes.remove(id).expect("it runs").spawner.drop_tasks();
     }
@@ -103,9 +102,9 @@ impl Cluster {
         self.run();
     }
 
-    /// Runs what can go on without time.
+    /// Runs all tasks without advancing the clock.
     fn run(&self) {
-        // What one process changes others hear of, and change something themselves.
+        // Several rounds, because one process's change can trigger changes by others.
         for _ in 0..8 {
             self.world.spawner.run_until_idle();
             self.nodes.values().for_each(|node| node.spawner.run_until_idle());

@@ -55,7 +55,7 @@ fn a_process_that_starts_again_without_etcd_has_the_view_that_it_had_last() {
     cluster.etcd.set_away(false);
     cluster.pass(30);
     assert_eq!(cluster.view().members.len(), 4);
-    // Another cluster has the names of this one, and the disk of its querier.
+    // Another cluster reuses this one's record names and its querier's disk.
     ["querier", "a", "b", "c", "d"].iter().for_each(|id| cluster.kill(id));
     cluster.etcd.empty();
     ["e", "f", "g"].iter().for_each(|id| cluster.start(id).serve());
@@ -92,7 +92,7 @@ fn a_ring_that_etcd_lost_is_put_back_whole() {
     cluster.pass(1);
     for restored in [None, Some(&backup)] {
         let before = cluster.view();
-        // One zone less than an entry is acknowledged by may be away.
+        // One zone fewer than a quorum may be down.
         cluster.kill("d");
         match restored {
             Some(backup) => cluster.etcd.restore(backup),

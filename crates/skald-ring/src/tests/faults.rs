@@ -7,23 +7,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const IDS: [&str; 5] = ["a", "b", "c", "d", "e"];
 
-/// A cluster to which things happen, and what must hold whatever does.
+/// A cluster under random faults, and its invariants.
 struct Chaos {
     cluster: Cluster,
     random: SeededRandom,
     backups: Vec<Backup>,
     /// Runs all the time.
     querier: Ring,
-    /// Disks that ever took pushes, with the names of their members, which are zones here. Nobody stores anything, so that all of them must stay in the ring.
+    /// Every disk that took pushes, with its member's name, which is also its zone. Nothing is uploaded, so all must stay in the ring.
     took_pushes: BTreeMap<DiskId, String>,
     /// Highest number that each process has seen.
     numbers: BTreeMap<String, u64>,
-    /// Whether a disk was lost since all last agreed: with more of them, copies of the ring itself may be lost.
+    /// Whether a disk was lost since all processes last agreed. Losing more could lose the ring itself.
     has_lost_disk: bool,
     is_etcd_away: bool,
-    /// Seconds that etcd has to be there until all have heard that it lost the ring. Until then those who knew it and those who begin anew know nothing of each other.
+    /// Seconds that etcd must be reachable until every process knows that it lost the ring. Until then, old and new members are unaware of
+    /// each other.
     unheard: u64,
-    /// What happened, for whoever looks into a failure.
+    /// An event log for debugging failures.
     history: String,
 }
 
@@ -109,7 +110,7 @@ impl Chaos {
         self.ask();
     }
 
-    /// An answer that is called complete has what enough zones have: every entry that a quorum acknowledged is in it.
+    /// Checks that a result reported as complete covers enough zones to include every acknowledged entry.
     fn ask(&self) {
         let view = self.querier.view();
         let members = self.cluster.nodes.values().filter_map(|node| Some((&node.ring, *node.membership.as_ref()?.disk().borrow())));
@@ -145,7 +146,7 @@ impl Chaos {
     }
 }
 
-/// What happens with this seed.
+/// Runs one seed and returns its history.
 fn run(seed: u64) -> String {
     let mut cluster = Cluster::with_ingesters(&IDS[..3]);
     let querier = cluster.watch("querier");

@@ -17,7 +17,7 @@ pub(super) fn member(id: &str, zone: &str, tokens: &[u32]) -> Member {
     }
 }
 
-/// A ring that `count` members joined one after another, in turn those of each zone.
+/// A ring that `count` members joined one by one, rotating through the zones.
 pub(super) fn grown(count: usize, zones: usize, copies: usize) -> View {
     let mut members: Vec<Member> = Vec::new();
     for i in 0..count {

@@ -65,7 +65,7 @@ fn an_answer_is_complete_while_fewer_zones_are_missing_than_acknowledged() {
     );
 }
 
-/// The most that a member keeps, as a multiple of what it would with equal shares.
+/// The largest member's share, relative to an equal share.
 fn imbalance(members: &[Member], copies: usize) -> f64 {
     let shares = View::new(1, copies, members.to_vec()).shares();
     let sum: f64 = shares.iter().sum();
@@ -82,7 +82,7 @@ fn members_keep_about_as_much_as_each_other() {
         join(&mut with_zones, &format!("zone-{}", (count - 1) % 3));
         assert!(without_zones.iter().chain(&with_zones).all(|member| member.tokens.len() == TOKENS));
         assert!(imbalance(&without_zones, 1) < 1.02, "{count}");
-        // Each copy costs the debug build a while.
+        // Multiple copies are slow in a debug build, so check only some sizes.
         if count < 10 || count % 10 == 0 {
             assert!(imbalance(&without_zones, 3) < 1.2, "{count}: {}", imbalance(&without_zones, 3));
         }
@@ -90,7 +90,7 @@ fn members_keep_about_as_much_as_each_other() {
             assert!(imbalance(&with_zones, 3) < 1.02, "{count}: {}", imbalance(&with_zones, 3));
         }
     }
-    // Whoever leaves is inherited from by many, and the next to join take from those that have the most.
+    // A leaving member's keys spread over many others, and new members take from the largest owners.
     (0..10).for_each(|i| drop(without_zones.remove(i * 3)));
     let after_leaving = imbalance(&without_zones, 1);
     (0..10).for_each(|_| join(&mut without_zones, ""));
