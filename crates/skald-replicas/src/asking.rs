@@ -1,4 +1,4 @@
-//! Asking all members the same, until those who answered suffice.
+//! Sends a request to all members and waits until enough have responded.
 
 use crate::Inner;
 use crate::members::Contact;
@@ -11,16 +11,16 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the others are waited for once those who answered suffice.
+/// How long to wait for stragglers once enough members have responded.
 const GRACE: Duration = Duration::from_secs(1);
-/// How long members are waited for while they do not.
+/// How long to wait while there are too few responses.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// What became of a question to all.
+/// The result of a request to all members.
 pub(crate) struct Asked<T, E> {
     pub(crate) view: Arc<View>,
     pub(crate) answers: Vec<(DiskId, T)>,
-    /// Of members that failed.
+    /// Errors from the members that failed.
     pub(crate) errors: Vec<E>,
     /// Why answers may lack acknowledged entries.
     pub(crate) missing: Option<String>,
@@ -30,7 +30,7 @@ pub(crate) struct Asked<T, E> {
 pub(crate) type Call<'a, T, E> = dyn Fn(&Member, Arc<Contact>) -> BoxFuture<'static, Result<T, E>> + Send + Sync + 'a;
 
 impl Inner {
-    /// Asks every member of the ring, those too of which only answers tell. `time_left` is how long the caller waits.
+    /// Calls every member of the ring, including those discovered through the responses. `time_left` is the caller's timeout.
     pub(crate) async fn ask_all<T: Send, E: Send>(&self, call: &Call<'_, T, E>, time_left: Option<Duration>) -> Asked<T, E> {
         let patience = time_left.map_or(PATIENCE, |left| PATIENCE.min(left / 2));
         let began = self.clock.monotonic();
@@ -41,7 +41,7 @@ impl Inner {
         let mut behind = None;
         loop {
             for member in view.members.iter().filter(|member| !member.is_lost() && !asked.contains(&member.disk)) {
-                // An address that is none is a member that does not answer.
+                // A member with an invalid address counts as not responding.
                 if let Ok(contact) = self.members.contact(&member.address) {
                     let (disk, answer) = (member.disk, call(member, contact.clone()));
                     calls.push(async move { (disk, contact, answer.await) });
@@ -51,7 +51,7 @@ impl Inner {
             let now = self.clock.monotonic();
             let suffice = is_complete(&view, &answered);
             suffice_since = suffice.then(|| suffice_since.unwrap_or(now));
-            // Who was silent a moment ago is not waited for again.
+            // Do not wait for members that recently failed to respond.
             let is_awaited = view.members.iter().any(|member| {
                 let contact = self.members.contact(&member.address);
                 !member.is_lost()
@@ -79,7 +79,7 @@ impl Inner {
                 }
                 Some((_, _, Err(error))) => errors.push(error),
                 None => {
-                    // Somebody may know of members that this process does not.
+                    // A response may have reported a newer view, with members we do not know.
                     let heard = self.numbers.heard();
                     if heard <= view.number || behind.is_some() {
                         break;

@@ -1,7 +1,8 @@
-//! All ingesters of a cluster as one: pushes go to several of them and are acknowledged by a quorum, questions go to all.
+//! Presents all ingesters of a cluster as one. Pushes are replicated and acknowledged by a quorum; queries go to every ingester.
 //!
-//! An entry is kept by `copies` ingesters of different zones, and acknowledged once more than half of them have it on their disks. So answers of all but the members
-//! of fewer zones than that hold every acknowledged entry: [`skald_ring::View::is_complete`] decides, and an answer that is not complete says who is missing.
+//! An entry is written to `copies` ingesters in different zones and acknowledged once a majority have it on disk. A query therefore sees
+//! every acknowledged entry as long as the missing members span fewer zones than that majority. [`skald_ring::View::is_complete`] checks
+//! this, and an incomplete result names the missing members.
 
 mod asking;
 mod limits;
@@ -36,13 +37,12 @@ use skald_rpc::{
 use std::ops::Range;
 use std::sync::Arc;
 
-/// What [`Replicas`] are made of.
+/// Dependencies of [`Replicas`].
 pub struct Parts {
-    /// The ring.
     pub views: Arc<dyn Views>,
-    /// What is heard of the ring in the answers of ingesters.
+    /// View numbers reported in the ingesters' responses.
     pub numbers: Arc<ViewNumbers>,
-    /// Gives the ingester at an address.
+    /// Creates the client for an address.
     pub connect: Connect,
     pub limits: Arc<dyn TenantLimits>,
     pub clock: Arc<dyn Clock>,
@@ -88,7 +88,7 @@ impl Ingester for Replicas {
 
     async fn read(&self, object: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, ReadFailure> {
         let view = self.0.views.view();
-        // A member that lost its disk may still have what it flushed under its old identity.
+        // A member marked lost may still have objects that it flushed under its old identity.
         let holder = disk_of(object).and_then(|disk| view.members.iter().find(|member| member.disk == disk));
         let holder = holder.ok_or_else(|| ReadFailure::Gone(object.to_owned()))?;
         let contact = self.0.members.contact(&holder.address).map_err(ReadFailure::Unavailable)?;
@@ -96,7 +96,7 @@ impl Ingester for Replicas {
     }
 }
 
-/// The disk that stands in the name of an object that was flushed: `<tenant>/<day>/incoming/<disk>-…`.
+/// Parses the disk id from a flushed object's name: `<tenant>/<day>/incoming/<disk>-…`.
 fn disk_of(object: &str) -> Option<DiskId> {
     object.rsplit('/').next()?.split('-').next()?.parse().ok()
 }

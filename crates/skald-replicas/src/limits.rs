@@ -1,4 +1,4 @@
-//! Limits of a tenant as one process of several keeps them.
+//! Divides tenant limits between the processes of a cluster.
 
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -6,10 +6,10 @@ use skald_config::{Limits, TenantLimits};
 use skald_model::TenantId;
 use std::sync::Arc;
 
-/// Tenants whose limits are kept at hand.
+/// Maximum tenants with cached limits.
 const KEPT_MAX: usize = 10_000;
 
-/// Makes the part of one process of a tenant's limits. Its first result says when the second has to be made anew.
+/// One process's share of each tenant's limits. Cached, and recomputed when the limits or the division change.
 pub struct DividedLimits<D> {
     whole: Arc<dyn TenantLimits>,
     divide: D,
@@ -34,7 +34,7 @@ pub struct Division {
 }
 
 impl Division {
-    /// Of a process that is alone.
+    /// For a standalone process.
     pub const NONE: Division = Division { distributors: 1, ingesters: 1, copies: 1 };
 
     fn of(self, whole: &Limits) -> Limits {

@@ -1,4 +1,4 @@
-//! An ingester as the others of its cluster call it.
+//! An ingester as exposed to the rest of its cluster.
 
 use crate::Views;
 use async_trait::async_trait;
@@ -12,8 +12,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Takes no push that counts on a disk which is lost, or on another one than its own: whoever sent it goes by an old view of the ring, and would take fewer copies for
-/// enough. Answers nothing once its own disk is lost.
+/// Refuses pushes that count on a lost disk or are meant for another disk: their sender has a stale view and would accept too few copies.
+/// Refuses queries once its own disk is lost.
 pub struct InRing {
     ingester: Arc<dyn Ingester>,
     disk: DiskId,
@@ -22,7 +22,7 @@ pub struct InRing {
 }
 
 impl InRing {
-    /// `disk` is that by which the ring knows the ingester, for as long as `identity` is the same.
+    /// `disk` is the ingester's id in the ring, valid until `identity` changes.
     pub fn new(ingester: Arc<dyn Ingester>, disk: DiskId, identity: watch::Receiver<DiskId>, views: Arc<dyn Views>) -> Self {
         InRing { ingester, disk, identity, views }
     }

@@ -1,4 +1,4 @@
-//! The ingesters by address, and how they answered lately.
+//! Ingester clients by address, with their recent health.
 
 use crate::metrics::Metrics;
 use parking_lot::Mutex;
@@ -11,16 +11,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Gives the ingester at an address, or says what is wrong with the address. Called once for each.
+/// Creates the client for an address, or returns why the address is invalid. Called once per address.
 pub type Connect = Arc<dyn Fn(&str) -> Result<Arc<dyn Ingester>, String> + Send + Sync>;
 
 /// A push that takes longer counts as timed out.
 const LATE: Duration = Duration::from_secs(5);
-/// Pushes by which an ingester is judged.
+/// Number of recent pushes used to judge an ingester.
 const JUDGED: u32 = 16;
-/// Fewer say nothing.
+/// Minimum pushes for a judgement.
 const JUDGED_MIN: u32 = 4;
-/// How long one that is slow is left alone.
+/// How long a slow ingester is avoided.
 const REST: Duration = Duration::from_secs(10);
 /// Bytes of pushes that may wait for one ingester while others have acknowledged them.
 const WAITING_MAX: usize = 256 << 20;
@@ -45,12 +45,12 @@ pub(crate) struct Contact {
 
 #[derive(Default)]
 struct Health {
-    /// A bit for each of the last pushes, set where it was late.
+    /// One bit per recent push, set if it was late.
     late: u32,
     judged: u32,
-    /// Until then it gets no pushes that others can take.
+    /// Until this time, it only gets pushes that the others cannot cover.
     rests_until: Duration,
-    /// Until then nobody waits for its answers who has enough others.
+    /// Until this time, queries with enough other responses do not wait for it.
     silent_until: Duration,
     waiting: usize,
 }
@@ -72,7 +72,7 @@ impl Members {
         Ok(contact)
     }
 
-    /// Lets go of those who are not in the ring any more, once for each view: restarts bring new addresses.
+    /// Drops clients whose address has left the ring, once per view. Restarts can change addresses.
     pub(crate) fn follow(&self, view: &View) {
         if self.followed.swap(view.number, Ordering::Relaxed) == view.number {
             return;
@@ -88,25 +88,25 @@ impl Members {
 }
 
 impl Contact {
-    /// Whether it was too slow lately, or has too much waiting.
+    /// Whether it was too slow recently or has too large a backlog.
     pub(crate) fn rests(&self) -> bool {
         let health = self.health.lock();
         self.clock.monotonic() < health.rests_until || health.waiting > WAITING_MAX
     }
 
-    /// Whether it did not answer a question lately.
+    /// Whether it recently failed to answer a query.
     pub(crate) fn is_silent(&self) -> bool {
         self.clock.monotonic() < self.health.lock().silent_until
     }
 
-    /// Notes that a call took the time since `began`, which is given back.
+    /// Records and returns the duration of a call that started at `began`.
     pub(crate) fn note_time(&self, call: &'static str, began: Duration) -> Duration {
         let took = self.clock.monotonic().saturating_sub(began);
         self.metrics.took(&self.address, call, took);
         took
     }
 
-    /// Notes whether it answered a question while that was waited for.
+    /// Records whether it answered a query in time.
     pub(crate) fn note_answer(&self, answered: bool) {
         self.metrics.called(&self.address, "select", if answered { "answered" } else { "missing" });
         self.health.lock().silent_until = if answered { Duration::ZERO } else { self.clock.monotonic() + REST };

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Upper bounds of the buckets in seconds.
 const BUCKETS: [f64; 10] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 5.0, 10.0];
 
-/// How the ingesters answer this process.
+/// Metrics of this process's calls to ingesters.
 #[derive(Clone)]
 pub struct Metrics {
     calls: Family<OfCall, Counter>,
@@ -29,7 +29,7 @@ struct OfCall {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them; the registry gives the prefix `skald`.
+    /// The registry supplies the `skald` prefix.
     pub fn register(registry: &mut Registry) -> Self {
         let seconds = Family::new_with_constructor((|| Histogram::new(BUCKETS)) as fn() -> Histogram);
         let metrics = Metrics { calls: Family::default(), seconds };
@@ -39,7 +39,7 @@ impl Metrics {
         metrics
     }
 
-    /// Drops what was counted of an ingester.
+    /// Removes an ingester's metric series.
     pub(crate) fn forget(&self, address: &str) {
         for (call, outcomes) in [("push", &["late", "stored", "refused", "failed"][..]), ("select", &["answered", "missing"])] {
             for outcome in outcomes {

@@ -15,7 +15,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tracing::{Instrument, info_span};
 
-/// Megabytes a second that a tenant may push for each replication set that its streams are spread over. So a small tenant lives on one set, and a large one everywhere.
+/// A tenant gets one replication set per this many MB/s of its rate limit. A small tenant lives on one set, and a large one is spread
+/// everywhere.
 const RATE_OF_SET: f64 = 4.0;
 
 /// Replication sets that the streams of a tenant are spread over, at most.
@@ -23,13 +24,13 @@ pub fn parts(limits: &Limits) -> u64 {
     (limits.ingestion_rate_mb / RATE_OF_SET).max(1.0) as u64
 }
 
-/// Who is asked to keep what.
+/// Which streams go to which members.
 struct Plan {
     quorum: usize,
     copies: usize,
-    /// By place in the view, the numbers of the streams.
+    /// Stream indexes by member index.
     calls: BTreeMap<usize, Vec<usize>>,
-    /// By stream, how many are asked.
+    /// Number of replicas called for each stream.
     asked: Vec<usize>,
 }
 
@@ -56,7 +57,7 @@ impl Inner {
         let plan = self.plan(view, tenant, streams)?;
         let (answered, mut answers) = mpsc::unbounded();
         let labels: Vec<Labels> = streams.iter().map(|stream| stream.labels.clone()).collect();
-        // Most is sent several times, and encoded once.
+        // Encode each stream once, since most go to several replicas.
         let encode = |stream: &StreamRows| if stream.rows.is_empty() { Vec::new() } else { encode_stream(&stream.labels, &stream.rows) };
         let encoded: Vec<Vec<u8>> = streams.iter().map(encode).collect();
         let disks: Vec<DiskId> = plan.calls.keys().map(|place| view.members[*place].disk).collect();
@@ -77,10 +78,10 @@ impl Inner {
                     Ok(contact) => contact.push(&tenant, batch).await,
                     Err(wrong) => Err(PushError::Unavailable(wrong)),
                 };
-                // Nobody waits for the last copy.
+                // The receiver is gone once the outcome is decided.
                 let _ = answered.unbounded_send((numbers, answer));
             };
-            // It goes on when the caller has its answer.
+            // Spawned, so that replication continues after the caller gets its response.
             let span = info_span!("push", otel.kind = "client", replica = member.id);
             self.spawner.spawn("replicate", Box::pin(call.instrument(span)));
         }
@@ -125,11 +126,11 @@ impl Inner {
         Ok(plan)
     }
 
-    /// Places in the view of those that are asked to keep what has a token. Who is slow is left out while there are enough others.
+    /// Member indexes of the replicas for `token`. Skips slow members if there are enough others.
     fn owners(&self, view: &View, token: u32) -> Vec<usize> {
         let place = |owner: &skald_ring::Member| view.members.iter().position(|member| std::ptr::eq(member, owner));
         let owners: Vec<usize> = view.owners(token).into_iter().filter_map(place).collect();
-        // Of two at one address the first is gone, also where etcd does not tell: asking both would count one disk twice.
+        // If two members share an address, the older one is gone even if etcd does not show it. Calling both would count one disk twice.
         let came = |place: usize| (view.members[place].since, place);
         let has_successor = |place: usize| {
             let here = |other: &&usize| view.members[**other].address == view.members[place].address;

@@ -1,4 +1,4 @@
-//! What all ingesters hold.
+//! Selects from all ingesters.
 
 use crate::Inner;
 use crate::members::Contact;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tracing::{Instrument, info_span};
 
-/// A question to one ingester. What came of it is told when this is dropped, also because nobody waits any longer.
+/// A query to one ingester. Records its outcome when dropped, including on cancellation.
 struct Question {
     ingester: String,
     contact: Arc<Contact>,
@@ -37,7 +37,7 @@ impl Drop for Question {
 impl Inner {
     pub(crate) async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
         let time_left = request.time_left;
-        // Copies of an entry count as often as they come: all are held until the answer is made.
+        // Every copy of an entry counts against the budget, since all are held until the result is built.
         let room = Arc::new(AtomicU64::new(request.room));
         let call = |member: &Member, contact: Arc<Contact>| -> BoxFuture<'static, Result<Whole, SelectError>> {
             let (began, replies) = (self.clock.monotonic(), request.replies.clone());
@@ -52,7 +52,7 @@ impl Inner {
             answer.instrument(span).boxed()
         };
         let mut asked = self.ask_all(&call, time_left).await;
-        // No other member would say anything else to these.
+        // Every other member would return the same error.
         if let Some(at) = asked.errors.iter().position(|error| matches!(error, SelectError::Selector(_) | SelectError::NoRoom)) {
             return Err(asked.errors.swap_remove(at));
         }
@@ -68,7 +68,7 @@ impl Inner {
             missing.extend(selected.missing);
             all.extend(rows);
         }
-        // Who left stored what it had before, and tells nobody of it any more.
+        // A member that left has stored its objects but no longer reports them.
         covered.iter_mut().for_each(|by| by.reaches_back = by.reaches_back.min(since_change));
         Ok(Selected { covered, missing, rows: stream::iter(all.into_iter().map(Ok)).boxed() })
     }
@@ -86,7 +86,7 @@ async fn ask(
     room: &AtomicU64,
 ) -> Result<Whole, SelectError> {
     let mut selected = ingester.select(tenant, request).await?;
-    // It may have an empty disk in the place of the one that is asked for, or its address.
+    // The ingester may have a new, empty disk, or another may have taken over its address.
     if selected.covered.iter().any(|covered| covered.disk != disk) {
         return Err(SelectError::Unavailable("another disk is at the address of the ingester".to_owned()));
     }

@@ -1,4 +1,4 @@
-//! Following streams on every ingester, while these come and go.
+//! Tails streams across all ingesters as they join and leave.
 
 use crate::Inner;
 use crate::members::Contact;
@@ -13,17 +13,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// Time between attempts to follow an ingester again whose stream ended.
+/// Delay before reconnecting to an ingester whose stream ended.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
-/// The same for one that joins: soon it takes pushes.
+/// Shorter delay for a joining ingester, which will soon take pushes.
 const JOINS_SOON: Duration = Duration::from_millis(500);
-/// Most bytes that an ingester which joined may hold by the time that it is followed.
+/// Maximum bytes to catch up on from a newly joined ingester.
 const HELD_MAX: u64 = 64 << 20;
 
-/// Follows a tenant's streams on all members, and on those that join later. Copies of an entry come as often as members send them.
+/// Tails a tenant's streams on all members, including those that join later. Does not deduplicate replicas.
 ///
-/// A member whose stream ends is asked again every few seconds: the others have what it acknowledges meanwhile. When so many are missing that this no longer holds, the
-/// stream ends with an error.
+/// A member whose stream ends is retried every few seconds, while the other replicas cover its entries. If too many are missing for that,
+/// the stream ends with an error.
 pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailRequest) -> Result<TailStream, TailError> {
     let wanted = Wanted { tenant, request };
     let call = |_: &Member, contact: Arc<Contact>| wanted.clone().open(contact);
@@ -57,10 +57,10 @@ struct Wanted {
     request: TailRequest,
 }
 
-/// How it is with a member.
+/// State of the tail on one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
-    /// It is asked for the first time. What it acknowledges until then comes with the beginning of its stream.
+    /// Connecting for the first time. Entries that it acknowledges until then arrive at the start of its stream.
     New,
     Sends,
     Silent,
@@ -71,7 +71,7 @@ impl Wanted {
         async move { contact.ingester.tail(&self.tenant, self.request).await }.boxed()
     }
 
-    /// The same of an ingester that joined after the tail began: all that it has in memory comes first.
+    /// Like `open`, for an ingester that joined after the tail began. Delivers its rows in memory first.
     async fn open_new(self, contact: Arc<Contact>) -> Result<TailStream, TailError> {
         let stream = self.clone().open(contact.clone()).await?;
         let request = SelectRequest {
@@ -109,7 +109,7 @@ enum Event {
     Begun,
     Batch(TailBatch),
     Broken(TailError),
-    /// The last.
+    /// Always the last event.
     Ended,
 }
 
@@ -139,7 +139,7 @@ impl Following {
         }
     }
 
-    /// Asks a member after a pause.
+    /// Connects to a member after a pause.
     fn open(&mut self, disk: DiskId, pause: Duration) {
         let Some(member) = self.view.members.iter().find(|member| member.disk == disk && !member.is_lost()) else { return };
         let (inner, wanted, address) = (self.inner.clone(), self.wanted.clone(), member.address.clone());
@@ -151,16 +151,16 @@ impl Following {
         };
         let events = once(open).flat_map(|opened: Result<TailStream, TailError>| match opened {
             Ok(stream) => once(ready(Event::Begun)).chain(events(stream)).boxed(),
-            // It was said when it broke off that it is away.
+            // The failure was already reported when its stream broke.
             Err(_) => once(ready(Event::Ended)).boxed(),
         });
         self.add(disk, events.boxed());
     }
 
-    /// The next batch of any member. Nothing is lost when this is given up.
+    /// The next batch from any member. Cancel safe.
     async fn next(&mut self) -> Result<TailBatch, TailError> {
         loop {
-            // Who left is not missing, though its stream may end before that is heard.
+            // Refresh the view first: a member that left is not missing, but its stream may end before we are notified.
             let newest = self.inner.views.view();
             if !Arc::ptr_eq(&newest, &self.view) {
                 self.join(&newest);
@@ -181,7 +181,7 @@ impl Following {
                     Some((_, Event::Batch(batch))) => return Ok(batch),
                     Some((disk, Event::Broken(error))) => warn!(tenant = %self.wanted.tenant, %disk, %error, "the stream of an ingester broke off"),
                     Some((disk, Event::Ended)) => {
-                        // Who joins has acknowledged nothing yet.
+                        // A joining member has acknowledged nothing yet.
                         let joins = self.view.members.iter().any(|member| member.disk == disk && member.state == MemberState::Joining);
                         let (source, pause) = if joins { (Source::New, JOINS_SOON) } else { (Source::Silent, RETRY_EVERY) };
                         self.members.entry(disk).and_modify(|known| *known = source);

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How often tasks and their callers take turns before time goes on.
+/// Scheduling rounds before the clock advances.
 const ROUNDS: usize = 4;
 
 pub(crate) struct Cluster {
@@ -32,7 +32,7 @@ pub(crate) struct Cluster {
     pub(crate) numbers: Arc<ViewNumbers>,
 }
 
-/// An ingester that does as it is told.
+/// An ingester controlled by the test.
 pub(crate) struct Node {
     pub(crate) inner: FakeIngester,
     mood: Mutex<Mood>,
@@ -52,7 +52,7 @@ pub(crate) enum Mood {
 /// A ring that the test changes.
 pub(crate) struct FixedRing {
     view: watch::Sender<Arc<View>>,
-    /// What etcd has, and this process has not seen.
+    /// A view in etcd that this process has not seen yet.
     newer: Mutex<Option<Arc<View>>>,
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn member(number: usize, zone: &str, others: &[Member]) -> Member {
     }
 }
 
-/// So many members, each a zone of its own.
+/// `count` members, each in its own zone.
 pub(crate) fn members(count: usize) -> Vec<Member> {
     (0..count).fold(Vec::new(), |mut members, number| {
         members.push(member(number, "", &members));
@@ -144,12 +144,12 @@ impl Cluster {
         *self.nodes[number].mood.lock() = mood;
     }
 
-    /// The answer to a push, with time going on while nothing else happens.
+    /// Runs a push to completion, advancing the clock when idle.
     pub(crate) fn push(&self, streams: Vec<StreamRows>) -> Result<Durability, PushError> {
         self.wait(self.replicas.push(&tenant(), PushBatch::new(streams))).0
     }
 
-    /// What a future gives, and how long that took: time goes on when nothing else does.
+    /// Runs a future, advancing the clock when idle. Returns its output and the elapsed time.
     pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> (T, Duration) {
         let mut future = std::pin::pin!(future);
         let began = self.world.clock.monotonic();

@@ -8,16 +8,16 @@ use std::time::Duration;
 /// Where views of the ring come from.
 #[async_trait]
 pub trait Views: Send + Sync + 'static {
-    /// The view in force.
+    /// The current view.
     fn view(&self) -> Arc<View>;
 
-    /// Waits until another than `seen` is in force.
+    /// Waits for a view other than `seen`.
     async fn changed(&self, seen: &Arc<View>) -> Arc<View>;
 
-    /// The view with this number or a newer one, of which another process knows; else why there is none.
+    /// Returns a view numbered at least `number`, which another process has reported, or why it is unavailable.
     async fn catch_up(&self, number: u64) -> Result<Arc<View>, String>;
 
-    /// Whether this process may keep a push that was sent by the view `number` to these disks.
+    /// Whether this process may accept a push routed to `disks` by view `number`.
     async fn allows(&self, number: u64, disks: &[DiskId]) -> bool;
 }
 
@@ -40,12 +40,12 @@ impl Views for Ring {
     }
 }
 
-/// When the number of the view changed last, as far as this process has seen. A member may have come, stored something and left before.
+/// When this process last saw the view number change. Before that, a member may have joined, stored objects and left.
 #[derive(Default)]
 pub(crate) struct Changes(Mutex<Option<(u64, Duration)>>);
 
 impl Changes {
-    /// How long ago that was, with `view` in force at `now`.
+    /// Time since the last change, given the current `view`.
     pub(crate) fn since(&self, view: &View, now: Duration) -> Duration {
         let mut last = self.0.lock();
         let (number, at) = last.filter(|(number, _)| *number >= view.number).unwrap_or((view.number, now));

@@ -1,27 +1,27 @@
-//! When a push is acknowledged. Pure.
+//! The quorum logic for pushes. Pure.
 
 use rustc_hash::FxHashMap;
 use skald_model::Labels;
 use skald_rpc::{Durability, PushError, Refusal};
 
-/// What the ingesters said of each stream of a push.
+/// The ingesters' responses for each stream of a push.
 pub(crate) struct Votes {
     quorum: usize,
     copies: usize,
     streams: Vec<Stream>,
 }
 
-/// One stream. Whoever refused some of its entries has the others on its disk.
+/// Votes for one stream. An ingester that refused some entries has stored the rest.
 #[derive(Default)]
 struct Stream {
     asked: usize,
     stored: usize,
     failed: usize,
-    /// By ingester, what each of those left out who did not store all.
+    /// The refusals from each ingester that did not store everything.
     refused: Vec<Vec<Refusal>>,
 }
 
-/// What becomes of a push, or of a stream of it.
+/// The outcome of a push or of one of its streams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
     Stored,
@@ -32,12 +32,12 @@ enum Fate {
 }
 
 impl Votes {
-    /// Of streams that so many ingesters each are asked to keep.
+    /// `asked` yields the number of replicas called for each stream.
     pub(crate) fn new(quorum: usize, copies: usize, asked: impl Iterator<Item = usize>) -> Self {
         Votes { quorum, copies, streams: asked.map(|asked| Stream { asked, ..Stream::default() }).collect() }
     }
 
-    /// Takes the answer of an ingester to a call that had these streams, each with its number.
+    /// Records an ingester's response to a call with `streams`, given as index and labels.
     pub(crate) fn add(&mut self, streams: &[(usize, &Labels)], answer: Result<Durability, PushError>) -> Option<PushError> {
         match answer {
             Ok(_) => streams.iter().for_each(|(number, _)| self.streams[*number].stored += 1),
@@ -56,7 +56,7 @@ impl Votes {
         let of_all = of_stream.remove(&None);
         for (number, labels) in streams {
             let stream = &mut self.streams[*number];
-            // What is said of the whole push is said once.
+            // A refusal of the whole push is sent once, and applies to every stream.
             let found = of_stream.remove(&Some((*labels).clone())).or_else(|| of_all.clone());
             match found {
                 Some(refusals) => stream.refused.push(refusals),
@@ -65,7 +65,7 @@ impl Votes {
         }
     }
 
-    /// The end of the push, as soon as no later answer can change it.
+    /// The push's outcome, as soon as no later response can change it.
     pub(crate) fn outcome(&self) -> Option<Result<Durability, Result<Vec<Refusal>, usize>>> {
         let mut worst = Fate::Stored;
         for stream in &self.streams {
@@ -87,12 +87,12 @@ impl Votes {
 }
 
 impl Stream {
-    /// How many have all or some of it on their disks.
+    /// Number of ingesters that responded without failing.
     fn answered(&self) -> usize {
         self.stored + self.refused.len()
     }
 
-    /// By how many each entry was refused: those that nobody names alone, and the others by their numbers.
+    /// Returns how many ingesters refused the whole stream, and how many others refused each row.
     fn refusers(&self) -> (usize, FxHashMap<u32, usize>) {
         let (mut of_all, mut by_row) = (0, FxHashMap::default());
         for refusals in &self.refused {
@@ -105,7 +105,7 @@ impl Stream {
         (of_all, by_row)
     }
 
-    /// On how many disks the entry is that was refused most.
+    /// Number of disks that hold the most refused entry.
     fn fewest_disks(&self) -> usize {
         let (of_all, by_row) = self.refusers();
         (self.answered() - of_all).saturating_sub(by_row.into_values().max().unwrap_or(0))
@@ -120,7 +120,7 @@ impl Stream {
             return None;
         }
         let (of_all, by_row) = self.refusers();
-        // Each entry is on enough disks, or cannot be any more.
+        // The outcome is decided once every entry has a quorum or can no longer get one.
         let mut fate = Fate::Stored;
         for refusers in std::iter::once(of_all).chain(by_row.into_values().map(|refusers| of_all + refusers)) {
             let on_disks = answered.saturating_sub(refusers);
@@ -133,7 +133,7 @@ impl Stream {
         Some(fate)
     }
 
-    /// Refusals that name every entry which is on too few disks. They may name others too: whoever sends these again does no harm.
+    /// Refusals that cover every entry without a quorum. They may include other entries, which are harmless to resend.
     fn refusals(&self, quorum: usize) -> Vec<Refusal> {
         let (of_all, mut by_row) = self.refusers();
         let entries = |refusals: &&Vec<Refusal>| refusals.iter().map(|refusal| refusal.entries).sum::<usize>();

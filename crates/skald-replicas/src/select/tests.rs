@@ -20,7 +20,7 @@ fn request(selector: &str) -> SelectRequest {
     }
 }
 
-/// What was found, what is said to be missing, and how long that took.
+/// Returns the results, the warnings about missing data, and the elapsed time.
 fn ask(cluster: &Cluster) -> (BTreeSet<String>, Vec<String>, Duration) {
     let (selected, took) = cluster.wait(cluster.replicas.select(&tenant(), request("{app=~\".+\"}")));
     let selected = selected.expect("somebody answers");

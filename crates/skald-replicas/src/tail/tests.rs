@@ -6,7 +6,7 @@ fn tail(cluster: &Cluster) -> Result<TailStream, TailError> {
     cluster.wait(cluster.replicas.tail(&tenant(), TailRequest { selector: "{}".to_owned() })).0
 }
 
-/// Numbers of missed entries, by which the batches that came are known.
+/// The received batches, identified by their missed-entry counts.
 fn next(cluster: &Cluster, stream: &mut TailStream) -> Vec<u64> {
     cluster.world.spawner.run_until_idle();
     let mut found: Vec<u64> =
@@ -46,7 +46,7 @@ fn an_ingester_that_joins_is_followed_and_one_that_leaves_is_not_missed() {
 fn what_ingesters_acknowledge_that_join_at_once_comes_also_before_they_are_followed() {
     let cluster = Cluster::new(3);
     let mut tail = tail(&cluster).expect("all agree");
-    // They replay, and are members.
+    // They have joined but are still replaying.
     [3, 4].iter().for_each(|number| cluster.set(*number, Mood::Dead));
     let mut joining = members(5);
     joining[3..].iter_mut().for_each(|member| member.state = MemberState::Joining);

@@ -27,7 +27,7 @@ fn answer(stream: &Labels, said: Said) -> Result<Durability, PushError> {
     }
 }
 
-/// What is known after each answer of three.
+/// Checks the outcome after each of three responses.
 #[track_caller]
 fn check(answers: &[Said], want: &[&str]) {
     let stream = labels("a");
@@ -130,7 +130,7 @@ proptest! {
                 Ok(_) => Vec::new(),
                 Err(refusals) => refusals.expect("nobody failed").into_iter().flat_map(|refusal| refusal.rows).collect(),
             });
-            // The first is what the client hears.
+            // The client gets the first outcome.
             told = told.or(now);
         }
         let told = told.expect("all have answered");
