@@ -1,16 +1,17 @@
-//! How the programs get memory from the system.
+//! The global allocator.
 
 use std::alloc::{GlobalAlloc, Layout};
 use tikv_jemallocator::Jemalloc;
 
-/// Entries are allocated by the threads that take pushes and freed by those that flush: jemalloc gives such memory back.
+/// Entries are allocated on push threads and freed on flush threads. jemalloc returns such memory to the system.
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
 
-/// Largest buffer that is zeroed by writing to it. Of a larger one much may never be touched.
+/// Largest buffer that we zero by writing to it. Much of a larger one may never be touched.
 const WRITTEN_ZEROS_MAX: usize = 4 << 20;
 
-/// jemalloc, except that it would zero a buffer by handing its pages back to the kernel. Every block that is read would then fault them in again.
+/// jemalloc with our own zeroing. jemalloc would zero a buffer by returning its pages to the kernel, so every block read would fault them
+/// in again.
 struct Allocator;
 
 #[allow(unsafe_code, reason = "an allocator cannot be written without it")]
@@ -42,6 +43,6 @@ unsafe impl GlobalAlloc for Allocator {
 
 /// Freed memory goes back to the system within half a second. No huge pages: they keep memory that is mostly free.
 #[allow(unsafe_code, reason = "jemalloc reads its options from a symbol of this name")]
-// SAFETY: the symbol is jemalloc's own for this, a pointer to a text that ends with a zero byte and lives as long as the process.
+// SAFETY: jemalloc expects this symbol to be a pointer to a NUL-terminated string that lives as long as the process, which it is.
 #[unsafe(export_name = "_rjem_malloc_conf")]
 pub static ALLOCATOR_OPTIONS: &[u8; 69] = b"thp:never,background_thread:true,dirty_decay_ms:500,muzzy_decay_ms:0\0";

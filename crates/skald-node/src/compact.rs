@@ -1,4 +1,4 @@
-//! `skald-compactor`: a compactor beside the server that fills the bucket.
+//! `skald-compactor`: a compactor that runs separately from the servers writing to the bucket.
 
 use crate::{Failure, Site, storage};
 use axum::Router;
@@ -10,10 +10,10 @@ use skald_store::{CacheSizes, Catalog, DataDir, ObjectStore, StoreError};
 use std::sync::Arc;
 use tracing::warn;
 
-/// Merges, indexes and removes what is in a bucket, as long as the process runs.
+/// Merges, indexes and cleans up a bucket for the life of the process.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn compact(runtime: Runtime) -> Result<(), Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let Some(StoreUrl::S3(url)) = config.store_url() else {

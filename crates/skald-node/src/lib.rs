@@ -1,4 +1,5 @@
-//! Builds the roles of a process from their parts: for `skald serve`, for processes of one role, and for simulations, which drive the same parts by a clock, disk and network of their own.
+//! Wires up the roles for `skald serve`, single-role processes and simulations. Simulations run the same components with their own clock,
+//! disk and network.
 
 mod allocator;
 mod args;
@@ -36,7 +37,7 @@ use tracing::warn;
 /// Why a process does not start.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
-/// What every role is built from.
+/// Dependencies shared by all roles.
 #[derive(Clone)]
 pub struct Site {
     pub config: Arc<Config>,
@@ -45,7 +46,7 @@ pub struct Site {
     pub metrics: Metrics,
     /// Identity of the data directory.
     pub disk: DiskId,
-    /// By what data objects and manifests name this process: the same, unless the ring knows the disk by another.
+    /// The disk id used in data objects and manifests. Equal to `disk` unless the ring knows the disk by another id.
     pub known_as: DiskId,
 }
 
@@ -55,12 +56,12 @@ pub struct Objects {
     pub catalog: Arc<Catalog>,
     /// Only in front of a remote store.
     pub tier: Option<Tier>,
-    /// What tenants deleted of them.
+    /// The tenants' delete requests.
     pub deletes: Deletes,
 }
 
 impl Objects {
-    /// Finds out what is deleted, so that answers do not need the store for that later, when it may be away.
+    /// Preloads the delete requests, so that later queries work even if the store is unreachable.
     pub(crate) async fn learn_deletes(&self) {
         if let Err(error) = self.deletes.read().await {
             warn!(error = chain(&error), "cannot find out what is deleted, queries wait for it");
@@ -69,7 +70,7 @@ impl Objects {
 }
 
 impl Site {
-    /// Queue and cache in front of a remote store, which others fill too where this process is `one_of_many`.
+    /// Opens the queue and cache in front of a remote store. `one_of_many` means that other processes also write to the store.
     ///
     /// # Errors
     /// When the disk fails.
@@ -90,18 +91,18 @@ impl Site {
         Tier::open(remote, &settings, self.seams.clone(), self.metrics.register(TierMetrics::register)).await
     }
 
-    /// The objects of a catalogue, of which this process alone answers queries.
+    /// Wraps a catalogue that only this process queries.
     pub fn objects(&self, catalog: Arc<Catalog>, tier: Option<Tier>) -> Objects {
         self.shared_objects(catalog, tier, Arc::new(NoOtherProcess))
     }
 
-    /// The objects of a catalogue, where `news` tells of deletes that other processes accept.
+    /// Wraps a shared catalogue. `news` reports deletes accepted by other processes.
     pub fn shared_objects(&self, catalog: Arc<Catalog>, tier: Option<Tier>, news: Arc<dyn News>) -> Objects {
         let deletes = Deletes::new(catalog.store().clone(), self.seams.clone(), news);
         Objects { catalog, tier, deletes }
     }
 
-    /// The calls by which tenants delete.
+    /// Routes of the delete API.
     pub(crate) fn delete_routes(&self, deletes: &Deletes) -> Router {
         let period = self.config.compactor.delete_request_cancel_period;
         skald_deletes::routes(deletes.clone(), self.limits.clone(), self.seams.clock.clone(), period)
@@ -110,13 +111,14 @@ impl Site {
     /// Metrics of a catalogue, and the sizes of its caches.
     pub fn catalog_parts(&self) -> (CacheSizes, skald_store::Metrics) {
         let querier = &self.config.querier;
-        // Where there is an index, few footers are asked for.
+        // Indexed tables need few footers, so the two share this budget.
         let half = querier.footer_cache_size.0 / 2;
         let sizes = CacheSizes { footers: half, pages: querier.filter_cache_size.0, indexes: half };
         (sizes, self.metrics.register(|registry| skald_store::Metrics::register(registry, sizes)))
     }
 
-    /// An ingester, and what its log holds. `on_failure` is told when it cannot go on, `on_full_disk` when its disk is full and when it no longer is.
+    /// Opens an ingester and returns the generations in its WAL. `on_failure` is called on a fatal error, `on_full_disk` when the disk
+    /// fills up or has room again.
     ///
     /// # Errors
     /// When the log cannot be opened.
@@ -159,7 +161,7 @@ impl Site {
         })
     }
 
-    /// What brings the queue of an ingester into the remote store, where there is one.
+    /// The uploader for an ingester's queue, or `None` without a remote store.
     pub fn uploader(&self, objects: &Objects, ingester: &Ingester) -> Option<Uploader> {
         let (storage, ingester) = (&self.config.storage, ingester.clone());
         let tier = objects.tier.clone()?;
@@ -188,7 +190,7 @@ impl Site {
     }
 }
 
-/// Uploads what is queued, where there is a queue.
+/// Drains the upload queue, if there is one.
 pub(crate) fn upload_all(uploader: Option<Uploader>) -> AfterFlush {
     Arc::new(move || {
         let uploader = uploader.clone();

@@ -1,4 +1,4 @@
-//! The ring of a process that is alone, and its page.
+//! The ring of a standalone process, and the ring routes.
 
 use crate::ring_page::{html, json};
 use axum::Router;
@@ -13,7 +13,7 @@ use skald_rpc::http_status;
 use skald_runtime::Runtime;
 use std::sync::Arc;
 
-/// Where a process tells the ring as it is kept in etcd.
+/// Route that serves the ring in its etcd format.
 pub(crate) const VIEW: &str = "/ring/view";
 
 pub(crate) fn one_member(disk: DiskId, runtime: &Runtime) -> View {
@@ -38,7 +38,7 @@ pub(crate) fn active(ring: &View) -> View {
     View::new(ring.number + 1, ring.copies, members.collect())
 }
 
-/// `/ring`: HTML, or JSON for those who ask for it.
+/// `/ring`: HTML, or JSON if the `Accept` header asks for it.
 pub(crate) fn routes(view: impl Fn() -> Arc<View> + Clone + Send + Sync + 'static, clock: Arc<dyn Clock>) -> Router {
     let page = move |headers: HeaderMap| {
         let (ring, now) = (view(), clock.now());
@@ -55,7 +55,8 @@ pub(crate) fn routes(view: impl Fn() -> Arc<View> + Clone + Send + Sync + 'stati
     Router::new().route("/ring", get(page.clone())).route("/distributor/ring", get(page))
 }
 
-/// The same of a cluster's ring. An operator may take from it who is gone for good, `POST /ring?forget=<id>`, and set the copies of each entry, `?copies=<number>`.
+/// Ring routes for a cluster. `POST /ring?forget=<id>` forgets a permanently gone member, and `?copies=<number>` sets the replication
+/// factor.
 pub(crate) fn shared_routes(ring: Ring, clock: Arc<dyn Clock>) -> Router {
     let (known, told) = (ring.clone(), ring.clone());
     let change = move |Query(change): Query<Change>| async move {
@@ -69,7 +70,7 @@ pub(crate) fn shared_routes(ring: Ring, clock: Arc<dyn Clock>) -> Router {
             Err(error) => (http_status(error.kind()), format!("{error}\n")).into_response(),
         }
     };
-    // For processes that start while etcd is away.
+    // For processes that start while etcd is unreachable.
     let view = move || std::future::ready(axum::Json((*told.view()).clone()));
     routes(move || known.view(), clock).route("/ring", post(change)).route(VIEW, get(view))
 }

@@ -5,7 +5,7 @@ use skald_model::Timestamp;
 use skald_ring::{Member, View};
 use std::fmt::Write;
 
-/// The members for programs.
+/// Renders the members as JSON.
 pub(crate) fn json(view: &View, now: Timestamp) -> serde_json::Value {
     let shard = |(member, share): (&Member, f64)| {
         serde_json::json!({
@@ -33,7 +33,7 @@ pub(crate) fn json(view: &View, now: Timestamp) -> serde_json::Value {
     })
 }
 
-/// The members for people.
+/// Renders the members as an HTML page.
 pub(crate) fn html(view: &View, now: Timestamp) -> String {
     let mut html = String::from("<!DOCTYPE html><html><head><meta charset=\"utf-8\"><title>Ring</title></head><body><h1>Ring</h1>");
     let _ = write!(html, "<p>Current time: {}</p>", rfc3339(now));

@@ -1,4 +1,4 @@
-//! The ruler, which asks the querier of its process.
+//! Wires the ruler to its process's querier.
 
 use crate::{Failure, Objects, Site};
 use skald_querier::Querier;
@@ -6,7 +6,7 @@ use skald_ruler::{Ruler, Share};
 use std::sync::Arc;
 
 impl Site {
-    /// A ruler that keeps its rules beside stored objects.
+    /// A ruler that keeps its rules in the object store.
     ///
     /// # Errors
     /// When the configuration is wrong.

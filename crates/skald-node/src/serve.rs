@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Builds the roles, listens, and replays the log. Returns once everything runs.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn serve(runtime: Runtime) -> Result<Serving, Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let data_dir = DataDir::open(seams.disk.as_ref(), &config.storage.data_dir, seams.random.as_ref())?;
@@ -57,7 +57,7 @@ pub async fn serve(runtime: Runtime) -> Result<Serving, Failure> {
     let mut grpc = tonic::service::Routes::default();
     *grpc.axum_router_mut() = std::mem::take(grpc.axum_router_mut()).merge(distributor.grpc_routes());
     let serving = gate.open(routes, grpc);
-    // Their connections are no longer those of the server, which would not wait for them.
+    // Upgraded connections no longer belong to the server, so it would not wait for them.
     runtime.on_stop("live tails", async move { querier.stop_tails().await });
     ingester_ready.not_ready("replaying the write-ahead log");
     ingester.recover(found).await?;
@@ -70,8 +70,8 @@ pub async fn serve(runtime: Runtime) -> Result<Serving, Failure> {
     Ok(serving)
 }
 
-/// The store is locked by itself, since another process may be told to use it with a data directory of its own: two on it would take each
-/// other's unfinished files away.
+/// The store needs its own lock, because a process with a different data directory could be pointed at it. The two would delete each
+/// other's unfinished files.
 fn lock_store(config: &Config, disk: &dyn Disk) -> Result<Box<dyn Send + Sync>, Failure> {
     let dir = config.objects_dir();
     disk.create_dir_all(&dir)?;

@@ -1,4 +1,4 @@
-//! Where data objects go, built from the configuration in one place.
+//! Builds the object store stack from the configuration.
 //!
 //! ```text
 //! file://   LocalStore
@@ -26,11 +26,11 @@ use tracing::{error, info, warn};
 /// Time between attempts to reach a remote store at the start.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Pauses between looks for expired listings: short ones after the start, then long ones.
+/// Pauses between checks for expired listings: short after startup, then long.
 const REFRESH_FIRST: [Duration; 2] = [Duration::from_secs(120), Duration::from_secs(600)];
 const REFRESH: Duration = Duration::from_secs(3600);
 
-/// Opens the store. Waits for a remote store as long as it takes, and says so through `part`. Permanent errors are returned.
+/// Opens the store. Waits indefinitely for a remote store, reporting why through `part`. Permanent errors are returned.
 pub(crate) async fn open(runtime: &Runtime, site: &Site, part: &Part) -> Result<Objects, Failure> {
     let objects = match site.config.store_url() {
         Some(StoreUrl::S3(url)) => {
@@ -47,7 +47,7 @@ pub(crate) async fn open(runtime: &Runtime, site: &Site, part: &Part) -> Result<
 }
 
 impl Site {
-    /// The objects on the local disk. Blocks a little on it.
+    /// Opens the objects on the local disk. Blocks briefly.
     ///
     /// # Errors
     /// When the disk fails.
@@ -69,10 +69,10 @@ impl Site {
     }
 }
 
-/// Takes why a part of the process waits.
+/// Callback for the reason why a component is waiting.
 pub(crate) type Say<'a> = dyn Fn(String) + Send + Sync + 'a;
 
-/// A bucket, and the same behind retries. Waited for, and proven to keep writers apart.
+/// Waits for a bucket and verifies its put-if-absent. Returns the raw store and the same store with retries.
 pub(crate) async fn bucket(runtime: &Runtime, url: &S3Url, say: &Say<'_>) -> Result<(Arc<dyn ObjectStore>, Arc<dyn ObjectStore>), Failure> {
     let (config, seams) = (runtime.config(), runtime.seams());
     say(format!("waiting for the object store {url}"));
@@ -107,7 +107,7 @@ async fn remote(runtime: &Runtime, site: &Site, url: &S3Url, part: &Part) -> Res
     Ok(tier)
 }
 
-/// Makes this process the one that uses the bucket, until it stops. Beats go to the bucket itself: behind retries they could wait for queries.
+/// Takes ownership of the bucket until shutdown. Heartbeats bypass the retry layer, where they could queue behind queries.
 async fn own(runtime: &Runtime, s3: Arc<dyn ObjectStore>, disk: DiskId, part: &Part) -> Result<(), Failure> {
     let owner = Owner::take(s3.clone(), disk, &host(runtime), runtime.seams(), said_once(|why| part.not_ready(why))).await?;
     if is_of_cluster(s3.as_ref()).await? {
@@ -127,12 +127,12 @@ async fn own(runtime: &Runtime, s3: Arc<dyn ObjectStore>, disk: DiskId, part: &P
     Ok(())
 }
 
-/// Marks the bucket as that of a cluster.
+/// Marks the bucket as belonging to a cluster.
 pub(crate) async fn share(runtime: &Runtime, s3: Arc<dyn ObjectStore>, disk: DiskId) -> Result<(), OwnerError> {
     mark(s3, disk, &host(runtime), runtime.seams(), said_once(|_| {})).await
 }
 
-/// Tells what is waited for. It waits again and again for the same: one message in the log is enough. A race is over in a second.
+/// Reports the reason for waiting, and logs it only when it changes. Races are not logged, since they resolve within a second.
 fn said_once(say: impl Fn(String) + Send) -> impl FnMut(&Waiting) + Send {
     let mut said = None;
     move |waiting| {
@@ -144,7 +144,7 @@ fn said_once(say: impl Fn(String) + Send) -> impl FnMut(&Waiting) + Send {
     }
 }
 
-/// Picks up the work of compactors, and the last uploads of a previous owner that was taken for dead.
+/// Picks up the work of compactors, and the last uploads of a previous owner that was presumed dead.
 fn keep_fresh(runtime: &Runtime, catalog: &Arc<Catalog>) {
     let (clock, catalog) = (runtime.seams().clock.clone(), catalog.clone());
     let task = async move {
@@ -159,7 +159,7 @@ fn keep_fresh(runtime: &Runtime, catalog: &Arc<Catalog>) {
     runtime.seams().spawner.spawn("store-refresh", Box::pin(task));
 }
 
-/// Name of the machine or container, for those who look who owns the store. Not from `/proc`, whose files say that they have no bytes.
+/// The host name for the owner record. Not read from `/proc`, whose files report a size of zero.
 fn host(runtime: &Runtime) -> String {
     let name = runtime.seams().disk.read(Path::new("/etc/hostname")).unwrap_or_default();
     let name = String::from_utf8_lossy(&name).trim().to_owned();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 /// Runs `skald-distributor`: takes pushes and hands them to the ingesters. Keeps nothing on disk.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn distribute(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let ready = runtime.readiness().register("distributor");

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Runs `skald-ingester`: keeps entries on its disk and in memory until they are in the bucket. It waits neither for etcd nor for the bucket.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let data_dir = DataDir::open(seams.disk.as_ref(), &config.storage.data_dir, seams.random.as_ref())?;
@@ -41,7 +41,7 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
     let on_full_disk = move |why: Option<&str>| why.map_or_else(|| disk_ready.ready(), |why| disk_ready.not_ready(why));
     let process = runtime.clone();
     let (member, found) = MemberIngester::open(site, &joined.ring, registration, move |why| process.stop(why), on_full_disk).await?;
-    // What is registered last is stopped first.
+    // Stop hooks run in reverse order of registration.
     member.stops().into_iter().rev().for_each(|(name, stop)| runtime.on_stop(name, stop));
     let http = Router::new()
         .merge(member.ingester().routes(upload_all(Some(member.uploader().clone()))))
@@ -61,7 +61,7 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
     };
     runtime.seams().spawner.spawn("identity", Box::pin(watch));
 
-    // The bucket may take its time.
+    // Connect in the background, since the bucket may be slow to respond.
     let process = runtime.clone();
     let upload = async move {
         match bucket(&process, &url, disk).await {
@@ -76,14 +76,14 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
     Ok(())
 }
 
-/// The bucket, marked as that of a cluster.
+/// Opens the bucket and marks it as belonging to a cluster.
 async fn bucket(runtime: &Runtime, url: &S3Url, disk: DiskId) -> Result<Arc<dyn ObjectStore>, Failure> {
     let (s3, store) = storage::bucket(runtime, url, &|_| {}).await?;
     storage::share(runtime, s3, disk).await?;
     Ok(store)
 }
 
-/// `/ingester/prepare_shutdown`: after a POST the next stop is for good, and the ingester leaves the ring; DELETE takes that back.
+/// `/ingester/prepare_shutdown`: after a POST, the ingester leaves the ring at its next shutdown. DELETE cancels that.
 fn prepare_shutdown(member: MemberIngester) -> Router {
     let (read, set, unset) = (member.clone(), member.clone(), member);
     let routes = get(move || async move { if read.is_leaving() { "set\n" } else { "unset\n" } });

@@ -14,30 +14,30 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Time between looks for objects that were uploaded long ago.
+/// Interval for forgetting objects that were uploaded long ago.
 const FORGET_EVERY: Duration = Duration::from_secs(600);
-/// Time between attempts to compare the upload queue with the bucket, or to store for a lost member.
+/// Retry interval for reconciling the upload queue with the bucket, and for uploading after a member is lost.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
-/// An ingester that has a place in the ring and uploads to a bucket that others fill, too. It has no ports: a process puts it behind them, and a simulation calls it.
-/// Cheap to clone.
+/// An ingester that is a ring member and uploads to a shared bucket. It has no listeners: a process serves it on its ports, and a
+/// simulation calls it directly. Cheap to clone.
 #[derive(Clone)]
 pub struct MemberIngester {
     ingester: Ingester,
     uploader: Uploader,
     membership: Arc<Membership>,
-    /// By what name the ring knew the disk at the start.
+    /// The disk's id in the ring at startup.
     known_as: DiskId,
     objects: Objects,
     bucket: Arc<LateStore>,
     site: Site,
-    /// Whether the next stop is for good.
+    /// Whether to leave the ring at the next shutdown.
     leaves: Arc<AtomicBool>,
 }
 
 impl MemberIngester {
-    /// Takes its place in the ring, and opens the log; what that holds is to be given to [`MemberIngester::recover`]. Waits neither for etcd nor for the bucket.
-    /// `on_failure` is told when the ingester cannot go on, `on_full_disk` when its disk is full and when it no longer is.
+    /// Joins the ring and opens the WAL. Pass the returned generations to [`MemberIngester::recover`]. Does not wait for etcd or the
+    /// bucket. `on_failure` is called on a fatal error, `on_full_disk` when the disk fills up or has room again.
     ///
     /// # Errors
     /// When the disk fails.
@@ -70,7 +70,7 @@ impl MemberIngester {
         &self.uploader
     }
 
-    /// What the other processes of the cluster may call.
+    /// The interface exposed to the rest of the cluster.
     pub fn calls(&self) -> Arc<dyn skald_rpc::Ingester> {
         let (ingester, ring) = (Arc::new(self.ingester.clone()), Arc::new(self.membership.ring().clone()));
         Arc::new(InRing::new(ingester, self.known_as, self.membership.disk(), ring))
@@ -88,7 +88,7 @@ impl MemberIngester {
         Ok(())
     }
 
-    /// Returns once the ring calls the disk lost: what it holds is to be stored then, and the process to begin anew under another identity.
+    /// Returns once the ring marks the disk lost. The process should then store its data and restart under a new identity.
     pub async fn lost_identity(&self) {
         let mut identity = self.membership.disk();
         if identity.wait_for(|now| *now != self.known_as).await.is_err() {
@@ -133,7 +133,7 @@ impl MemberIngester {
         }
     }
 
-    /// Whether the next stop is for good, so that the ingester leaves the ring.
+    /// Sets whether to leave the ring at the next shutdown.
     pub fn set_leaving(&self, is_leaving: bool) {
         self.leaves.store(is_leaving, Ordering::Relaxed);
     }
@@ -142,8 +142,8 @@ impl MemberIngester {
         self.leaves.load(Ordering::Relaxed)
     }
 
-    /// How it stops, in this order: away from the ring first, so that pushes pass it over; then what memory holds is flushed and uploaded. Whoever was told to leave
-    /// gives its place up when all is stored.
+    /// The shutdown steps in order: update the ring so that pushes skip this ingester, flush, then upload. A leaving ingester gives up its
+    /// place once everything is stored.
     pub fn stops(&self) -> [(&'static str, BoxFuture<'static, ()>); 3] {
         let [away, stopping, last] = [(); 3].map(|()| self.clone());
         [

@@ -27,16 +27,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longest that one ingester may take for a push. The others are not kept waiting by it.
+/// Timeout for a push to one ingester. A slow one does not delay the others.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Largest push as it goes to an ingester, which is about as large as it is decompressed. Distributors take smaller ones.
+/// Largest push sent to an ingester, roughly its decompressed size. Distributors have a lower limit.
 const PUSH_BYTES_MAX: usize = 1 << 30;
 
 /// A process that follows the ring.
 struct Joined {
     ring: Ring,
-    /// Highest numbers of views, for all calls of this process.
+    /// The highest view numbers, shared by all calls of this process.
     numbers: Arc<ViewNumbers>,
 }
 
@@ -48,14 +48,14 @@ impl Joined {
         Joined { ring, numbers }
     }
 
-    /// For a process that may have no ring of its own: others are asked for it while etcd does not answer.
+    /// Fetches the ring from peers while etcd is unreachable, for a process that may have no saved view.
     fn learn_from_peers(&self, runtime: &Runtime) {
         let (ring, seams, peers) = (self.ring.clone(), runtime.seams().clone(), runtime.config().ring.peers.clone());
         let spawner = seams.spawner.clone();
         spawner.spawn("ring of peers", Box::pin(peers::learn_ring(ring, seams, peers)));
     }
 
-    /// All ingesters as one. `limits` are those of whole tenants.
+    /// All ingesters as one. `limits` are the undivided tenant limits.
     fn replicas(&self, runtime: &Runtime, limits: Arc<dyn TenantLimits>) -> Result<Replicas, Failure> {
         let seams = runtime.member_seams()?;
         let compress = !runtime.config().ring.instance_availability_zone.is_empty();
@@ -76,7 +76,7 @@ impl Joined {
         }))
     }
 
-    /// Limits of which this process keeps its part.
+    /// This process's share of the limits.
     fn divided(&self, whole: Arc<dyn TenantLimits>) -> Arc<dyn TenantLimits> {
         let ring = self.ring.clone();
         let divide = move || {
@@ -88,7 +88,7 @@ impl Joined {
     }
 }
 
-/// The numbers that go with all calls of a process, of which the one that it goes by follows the ring.
+/// Creates the view numbers sent with every call, and keeps the known number in sync with the ring.
 pub fn view_numbers(ring: &Ring, spawner: &dyn Spawner) -> Arc<ViewNumbers> {
     let numbers = Arc::new(ViewNumbers::default());
     let (ring, known) = (ring.clone(), numbers.clone());
@@ -103,7 +103,7 @@ pub fn view_numbers(ring: &Ring, spawner: &dyn Spawner) -> Arc<ViewNumbers> {
     numbers
 }
 
-/// Has a part of the process ready once the ring is `enough` for it, and not ready while it is not.
+/// Keeps `part` ready exactly while the view satisfies `enough`.
 fn ready_with_the_ring(runtime: &Runtime, ring: &Ring, part: Part, enough: impl Fn(&View) -> bool + Send + 'static) {
     let ring = ring.clone();
     let follow = async move {
@@ -128,13 +128,13 @@ fn bucket_of(site: &Site) -> Result<S3Url, Failure> {
     }
 }
 
-/// By what name the ring knows this process.
+/// This process's name in the ring.
 fn instance_id(runtime: &Runtime) -> Result<String, Failure> {
     let name = runtime.config().ring.instance_id.clone().or_else(|| host_name(&*runtime.seams().disk));
     name.ok_or_else(|| "the host has no name: set ring.instance_id".into())
 }
 
-/// Where others reach the port of this process that listens on `listening`.
+/// The address to advertise for the listener on `listening`.
 fn instance_address(runtime: &Runtime, listening: SocketAddr) -> Result<String, Failure> {
     let port = listening.port();
     let host = match &runtime.config().ring.instance_addr {

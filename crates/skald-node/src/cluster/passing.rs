@@ -1,4 +1,4 @@
-//! What reaches a querier and is for others goes on to them, so that agents and Grafana can have one URL: pushes to a distributor, rules to a ruler.
+//! A querier proxies pushes to a distributor and rule requests to a ruler, so that agents and Grafana can use one URL.
 
 use super::peers::connect;
 use axum::Router;
@@ -15,7 +15,7 @@ use skald_model::seam::Seams;
 use skald_ring::Ring;
 use skald_rpc::put_trace;
 
-/// Most bytes of what one ruler says of its rules.
+/// Size limit for one ruler's rule list.
 const LIST_BYTES_MAX: usize = 64 << 20;
 
 /// Routes of distributors and rulers.
@@ -29,7 +29,7 @@ pub(super) fn routes(ring: Ring, seams: Seams) -> Router {
         let (ring, seams) = of_rules.clone();
         async move {
             match ring.ruler_addresses() {
-                // Grafana knows by these words that rules cannot be edited here.
+                // Grafana takes this exact wording to mean that rules cannot be edited here.
                 rulers if rulers.is_empty() => (StatusCode::NOT_FOUND, "page not found: no ruler is running\n").into_response(),
                 rulers => pass_on("ruler", rulers, &seams, request).await.unwrap_or_else(|why| unavailable(&why)),
             }
@@ -67,14 +67,14 @@ async fn pass_on(what: &str, mut others: Vec<String>, seams: &Seams, mut request
         headers.remove(CONNECTION);
         headers.insert(HOST, HeaderValue::from_str(&address).map_err(|error| error.to_string())?);
         put_trace(headers);
-        // Once it has a part of the body nobody else can be asked.
+        // We cannot fail over once part of the body has been sent.
         let answer = connection.send_request(request).await.map_err(|error| format!("{what} {address}: {error}"))?;
         return Ok(answer.map(Body::new));
     }
     Err(why)
 }
 
-/// What all rulers say of their rules or alerts, in one list.
+/// Merges the rules or alerts of all rulers into one list.
 async fn list_all(rulers: Vec<String>, seams: &Seams, request: Request) -> Response {
     let (parts, _) = request.into_parts();
     let name = if parts.uri.path().ends_with("/alerts") { "alerts" } else { "groups" };

@@ -15,18 +15,18 @@ use std::io;
 use std::time::Duration;
 use tracing::{debug, info};
 
-/// Longest that a process may take to be connected to, before the next one is tried.
+/// Connect timeout before trying the next peer.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long etcd has to answer at the start before others are asked, and the time between rounds.
+/// How long to wait for etcd at startup before asking peers, and the pause between rounds.
 const PAUSE: Duration = Duration::from_secs(2);
-/// Bytes of a ring of thousands of members.
+/// Enough for a ring with thousands of members.
 const VIEW_BYTES_MAX: usize = 64 << 20;
 
 pub(super) async fn connect(address: &str, seams: &Seams) -> io::Result<SendRequest<Body>> {
     let connect = async {
         let connection = seams.network.connect(address).await?;
         let (sender, connection) = handshake(TokioIo::new(connection)).await.map_err(io::Error::other)?;
-        // Its errors are those of the request.
+        // Connection errors surface through the request.
         seams.spawner.spawn("call of a peer", Box::pin(async move { drop(connection.await) }));
         Ok(sender)
     };
@@ -36,7 +36,7 @@ pub(super) async fn connect(address: &str, seams: &Seams) -> io::Result<SendRequ
     }
 }
 
-/// Takes the ring from one of `peers`, unless etcd tells it first.
+/// Fetches the ring from one of `peers`, unless etcd responds first.
 pub(super) async fn learn_ring(ring: Ring, seams: Seams, peers: Vec<String>) {
     while ring.view().number == 0 && !peers.is_empty() {
         seams.clock.sleep(PAUSE).await;

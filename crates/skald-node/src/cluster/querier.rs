@@ -15,7 +15,7 @@ use std::io;
 use std::sync::Arc;
 use tonic::service::Routes;
 
-/// A process that answers questions from all ingesters and the bucket. Its disk is a cache.
+/// A process that answers queries from all ingesters and the bucket. Its disk is a cache.
 pub(super) struct Answering {
     pub(super) site: Site,
     pub(super) joined: Joined,
@@ -48,7 +48,7 @@ impl Answering {
         Ok(Answering { site, joined, objects, querier, gate, ready })
     }
 
-    /// Answers `http` and `grpc` from now on, beside the page of the ring.
+    /// Starts serving `http`, `grpc` and the ring page.
     pub(super) fn open(self, runtime: &Runtime, http: Router, grpc: Routes) {
         let Answering { site, joined, gate, ready, .. } = self;
         gate.open(http.merge(ring::shared_routes(joined.ring.clone(), site.seams.clock)), grpc);
@@ -56,10 +56,10 @@ impl Answering {
     }
 }
 
-/// Runs `skald-querier`: answers questions, and passes on what is for others, so that agents and Grafana can have one URL.
+/// Runs `skald-querier`: answers queries and proxies requests for other roles, so that agents and Grafana can use one URL.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let answering = Answering::begin(&runtime, records).await?;
     let Answering { site, joined, objects, querier, gate, .. } = &answering;
@@ -91,7 +91,7 @@ fn querier_peers(ring: Ring, own: String, seams: Seams) -> Peers {
     })
 }
 
-/// The objects of a cluster: those in its bucket, and those that wait at the ingesters.
+/// A cluster's objects: those in its bucket and those queued on ingesters.
 ///
 /// # Errors
 /// When the disk fails.
@@ -108,7 +108,7 @@ pub async fn shared_objects(
     Ok(site.shared_objects(Arc::new(catalog), Some(tier), Arc::new(NewsOfRing(ring.clone()))))
 }
 
-/// Queriers tell each other of deletes by the store of the ring.
+/// Queriers announce deletes to each other through the ring's store.
 struct NewsOfRing(Ring);
 
 #[async_trait]
@@ -122,7 +122,7 @@ impl News for NewsOfRing {
     }
 }
 
-/// Reads what waits on the disks of ingesters to be uploaded.
+/// Reads objects from the ingesters' upload queues.
 fn queues_of(ingesters: Arc<dyn Ingester>) -> ReadQueued {
     Arc::new(move |name, ranges| {
         let ingesters = ingesters.clone();

@@ -8,10 +8,10 @@ use skald_runtime::Runtime;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Runs `skald-ruler`: evaluates rules over all ingesters and the bucket. Several share them.
+/// Runs `skald-ruler`: evaluates rules over all ingesters and the bucket. Multiple rulers divide the rules between them.
 ///
 /// # Errors
-/// What the process is to end with.
+/// Any error is fatal to the process.
 pub async fn rule(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let answering = Answering::begin(&runtime, records).await?;
     let Answering { site, joined, objects, querier, gate, .. } = &answering;
@@ -32,7 +32,7 @@ struct SharedGroups {
 
 impl Share for SharedGroups {
     fn is_mine(&self, tenant: &TenantId, shard_size: usize, group: u128) -> bool {
-        // Before anything is known of the others, nobody waits for them.
+        // If no rulers are known yet, evaluate the group here instead of waiting.
         owner(self.ring.ruler_addresses(), tenant, shard_size, group).is_none_or(|owner| owner == self.address)
     }
 }
