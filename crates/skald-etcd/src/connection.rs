@@ -6,9 +6,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Longest that etcd may take to answer.
+/// Timeout for requests to etcd.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
-/// Silence on a connection after which etcd is asked whether it is there. It takes offence at less than 5 s.
+/// Idle time before a keepalive ping. etcd rejects intervals below 5 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 /// How to reach etcd.
@@ -19,10 +19,10 @@ pub(crate) struct Settings {
     tls: TlsConfig,
 }
 
-/// Why etcd cannot be connected to with these settings.
+/// Why the etcd settings are unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// A file of a password or certificate cannot be read.
+    /// A password or certificate file cannot be read.
     #[error("cannot read '{path}' of {key}")]
     File {
         /// Setting that names it.
@@ -34,7 +34,6 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::File { .. } => ErrorKind::InvalidInput,
@@ -48,14 +47,14 @@ impl Settings {
         Settings { endpoints, username, password_file, tls }
     }
 
-    /// With passwords and certificates as the files have them now.
+    /// Builds the options from the current contents of the password and certificate files.
     pub(crate) fn options(&self, disk: &dyn Disk) -> Result<ConnectOptions, ConnectError> {
         let read = |key, path: &Path| disk.read(path).map_err(|source| ConnectError::File { key, path: path.to_owned(), source });
         let mut options = ConnectOptions::new()
             .with_connect_timeout(TIMEOUT)
             .with_keep_alive(KEEP_ALIVE, TIMEOUT)
             .with_keep_alive_while_idle(false)
-            // A member of etcd that is cut off from the others says so, in the place of showing what it knew last.
+            // Makes a partitioned etcd member return an error instead of stale data.
             .with_require_leader(true)
             .with_auto_token_refresh(true);
         if let (Some(username), Some(file)) = (&self.username, &self.password_file) {

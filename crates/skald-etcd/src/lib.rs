@@ -1,6 +1,6 @@
 //! The records of the ring in etcd.
 //!
-//! A crate of its own, since etcd's client needs a protobuf compiler to build: `skald serve` has no need of either.
+//! This is a separate crate because the etcd client needs a protobuf compiler to build, and `skald serve` needs neither.
 
 mod connection;
 mod metrics;
@@ -27,7 +27,7 @@ pub struct EtcdRecords {
 }
 
 impl EtcdRecords {
-    /// Reads the files that `config` names. etcd need not be there yet.
+    /// Reads the files that `config` names. Does not contact etcd.
     ///
     /// # Errors
     /// See [`ConnectError`].
@@ -38,7 +38,6 @@ impl EtcdRecords {
         Ok(EtcdRecords { settings, seams, client: Mutex::new(None), prefix, calls: Calls::default() })
     }
 
-    /// Registers the metrics of the calls of etcd.
     pub fn register_metrics(&self, registry: &mut Registry) {
         self.calls.register(registry);
     }

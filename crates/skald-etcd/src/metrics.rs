@@ -3,7 +3,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 
-/// Calls of etcd, by what came of them.
+/// Calls to etcd, by outcome.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Calls(Family<OfCall, Counter>);
 

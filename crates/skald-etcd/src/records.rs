@@ -12,11 +12,11 @@ use skald_ring::records::{Change, Changed, Expected, Lease, Record, Records, Rec
 use std::pin::pin;
 use std::time::Duration;
 
-/// Most that an answer may hold: all records of the ring, some thousand members.
+/// Maximum response size: enough for all records of a ring with thousands of members.
 const ANSWER_SIZE: usize = 64 << 20;
 
 impl EtcdRecords {
-    /// Runs `work` with a client, for as long as etcd may take.
+    /// Runs `work` with a client, under the request timeout.
     async fn ask<T>(&self, operation: &'static str, work: impl AsyncFnOnce(&mut Client) -> Result<T, Error>) -> Result<T, RecordsError> {
         let task = async {
             let known = self.client.lock().clone();
@@ -94,7 +94,7 @@ impl Records for EtcdRecords {
     async fn keep_alive(&self, lease: Lease) -> Result<bool, RecordsError> {
         self.ask("keep", async |client| match client.lease_keep_alive(lease.0).await {
             Ok(_) => Ok(true),
-            // Everything else that may go wrong has another variant.
+            // This variant means that the lease has expired; other failures have their own.
             Err(Error::LeaseKeepAliveError(_)) => Ok(false),
             Err(error) => Err(error),
         })
@@ -106,7 +106,7 @@ impl Records for EtcdRecords {
     }
 }
 
-/// The transactions that an answer tells of, one after another.
+/// Splits a watch response into its transactions, in order.
 fn changed(prefix: &str, answer: &WatchResponse) -> Result<Vec<Changed>, Error> {
     if answer.canceled() {
         let why = if answer.compact_revision() > 0 { "changes since that revision are forgotten" } else { answer.cancel_reason() };

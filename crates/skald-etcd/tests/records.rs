@@ -22,7 +22,7 @@ fn records(config: &RingConfig) -> EtcdRecords {
     EtcdRecords::new(config, seams()).expect("the files are there")
 }
 
-/// Why nothing can be read.
+/// The error from a read that must fail.
 async fn refusal(config: &RingConfig) -> String {
     let error = records(config).read().await.expect_err("it is refused");
     format!("{error}: {}", error.source().expect("a cause"))

@@ -1,4 +1,4 @@
-//! The ring in a real etcd to which bad things happen. The rules themselves are tested in `skald-ring`, on simulated time.
+//! The ring in a real etcd under faults. The rules themselves are tested in `skald-ring`, on simulated time.
 #![allow(clippy::disallowed_methods, reason = "a real etcd takes real time")]
 
 use skald_config::RingConfig;
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-/// How long all may take to agree.
+/// Timeout for all processes to agree.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Processes with a ring each, and their disks.
@@ -32,7 +32,7 @@ struct Node {
 }
 
 impl Cluster {
-    /// Ingesters that take pushes. None where there is no etcd.
+    /// Starts active ingesters. Returns `None` if etcd is not available.
     fn start(ids: &[&str]) -> Option<Self> {
         let disks = tempfile::tempdir().expect("a temporary directory");
         let mut cluster = Cluster { etcd: EtcdServer::start()?, disks, nodes: Vec::new() };
@@ -57,7 +57,7 @@ impl Cluster {
         self.nodes.push(Node { ring, membership, _runtime: runtime });
     }
 
-    /// Waits until every process has a view that is as it should be, and the same.
+    /// Waits until all processes have the same view and it satisfies `is_so`.
     #[track_caller]
     fn wait_until(&self, what: &str, is_so: impl Fn(&View) -> bool) -> Arc<View> {
         let begun = Instant::now();
@@ -136,7 +136,7 @@ fn a_compacted_etcd_is_read_anew() {
         let error = futures::StreamExt::next(&mut old).await.expect("an answer").expect_err("those changes are gone");
         assert!(std::error::Error::source(&error).expect("a cause").to_string().contains("forgotten"), "{error:?}");
     });
-    // Those who missed changes that are compacted by now read all of it.
+    // Processes that missed compacted changes reread all records.
     cluster.etcd.stop();
     cluster.etcd.start_again();
     cluster.join("d");
