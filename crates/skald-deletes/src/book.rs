@@ -1,4 +1,4 @@
-//! All requests of a store, and how the next book takes the place of the last.
+//! The book: a versioned document with all of a store's delete requests.
 
 use crate::{Hold, Request};
 use bytes::Bytes;
@@ -7,25 +7,25 @@ use skald_model::ErrorKind;
 use skald_model::seam::Random;
 use skald_store::{Numbered, NumberedError, ObjectStore};
 
-/// Where the books stand in a store.
+/// Folder of the books in a store.
 pub const FOLDER: &str = "~deletes/";
 
 /// The requests and holds of all tenants at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Book {
-    /// From 1, one more than that of the book before; 0 stands for no book.
+    /// Consecutive, starting at 1. 0 means that there is no book.
     pub number: u64,
-    /// Drawn for each put: tells one writer from another.
+    /// Random per put, to distinguish writers.
     put: String,
-    /// Highest number that a request ever had.
+    /// Highest request number assigned so far.
     #[serde(default)]
     pub last_request: u64,
-    /// By number.
+    /// Sorted by number.
     pub requests: Vec<Request>,
     /// Oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<Hold>,
-    /// Fields of later versions, which the next book takes over.
+    /// Fields from later versions, preserved in the next book.
     #[serde(flatten)]
     later: serde_json::Map<String, serde_json::Value>,
 }
@@ -42,7 +42,6 @@ pub enum BookError {
 }
 
 impl BookError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(source) => source.kind(),
@@ -52,7 +51,7 @@ impl BookError {
 }
 
 impl Book {
-    /// The newest of a store; an empty one where there is none.
+    /// The newest book in a store, or an empty one if there is none.
     ///
     /// # Errors
     /// See [`BookError`].
@@ -63,17 +62,17 @@ impl Book {
         }
     }
 
-    /// The book that is to follow, with what `change` makes of the requests.
+    /// The next book, with `change` applied.
     pub(crate) fn followed_by(&self, random: &dyn Random, change: impl FnOnce(&mut Book)) -> Book {
         let mut next = Book { number: self.number + 1, put: format!("{:032x}", random.next_id()), ..self.clone() };
         change(&mut next);
         next
     }
 
-    /// Puts the book into the store. False when another one was faster: nothing of this one is in force then.
+    /// Stores the book. Returns `false` if another writer took its number or has published a higher one.
     ///
     /// # Errors
-    /// When the store fails. The book may be in force nevertheless, now or later.
+    /// When the store fails. The book may still take effect, now or later.
     pub(crate) async fn publish(&self, store: &dyn ObjectStore) -> Result<bool, BookError> {
         let text = Bytes::from(serde_json::to_vec(self)?);
         Ok(Numbered::new(store, FOLDER).publish(self.number, text).await?)

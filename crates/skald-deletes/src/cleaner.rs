@@ -9,7 +9,7 @@ use std::sync::Arc;
 /// The time before which the entries of a stream have expired.
 pub type Cutoff = Box<dyn Fn(&Labels) -> Timestamp + Send + Sync>;
 
-/// Takes deleted and expired entries out of an object that is rewritten, except those under a legal hold.
+/// Removes deleted and expired entries while an object is rewritten, except those under a legal hold.
 pub struct Cleaner {
     deletions: Vec<Arc<Deletion>>,
     cutoff: Cutoff,
@@ -17,28 +17,28 @@ pub struct Cleaner {
     /// The stream that was seen last.
     stream: Option<Stream>,
     scratch: Scratch,
-    /// Entries that went, by the id of the request.
+    /// Number of deleted entries, by request id.
     pub deleted: BTreeMap<String, u64>,
-    /// Other entries that went for their age.
+    /// Number of other entries that expired.
     pub expired: u64,
 }
 
 struct Stream {
     labels: Labels,
     cutoff: Timestamp,
-    /// What may take some of its rows.
+    /// The deletions that may match this stream.
     deletions: Vec<Arc<Deletion>>,
 }
 
 impl Cleaner {
-    /// `deletions` are in the order of their numbers, and none before the last is missing that reaches the object's day.
+    /// `deletions` must be sorted by number and include, up to the last, every one that overlaps the object's day.
     pub fn new(deletions: Vec<Arc<Deletion>>, cutoff: Cutoff, held: Vec<TimeRange>) -> Self {
         Cleaner { deletions, cutoff, held, stream: None, scratch: Scratch::default(), deleted: BTreeMap::new(), expired: 0 }
     }
 }
 
 impl Sieve for Cleaner {
-    /// Stops before the first request that a hold cuts short: readers must go on applying that one.
+    /// Stops before the first request that overlaps a hold, because readers must keep applying that one.
     fn deletes(&self) -> Option<u64> {
         let whole = self.deletions.iter().take_while(|deletion| !self.held.iter().any(|held| deletion.reaches(*held)));
         whole.last().map(|deletion| deletion.number)

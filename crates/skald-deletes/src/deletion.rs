@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// A request, ready to be looked for in rows.
+/// A delete request compiled for matching rows.
 #[derive(Debug)]
 pub struct Deletion {
     pub number: u64,
@@ -17,55 +17,55 @@ pub struct Deletion {
     pipeline: Pipeline,
 }
 
-/// The text is no log query.
+/// The text is not a log query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("invalid query expression")]
 pub struct NoLogQuery;
 
 impl Deletion {
     /// # Errors
-    /// When the query cannot be understood.
+    /// When the query is invalid.
     pub fn new(request: &Request) -> Result<Self, NoLogQuery> {
         let (selector, pipeline) = compile(&request.query)?;
         Ok(Deletion { number: request.number, id: request.id.clone(), range: request.range(), selector, pipeline })
     }
 
-    /// Whether it can take rows of a stream that lie between these times, both inside.
+    /// Whether it may match rows of a stream between `min` and `max`, inclusive.
     pub fn touches(&self, labels: &Labels, min: Timestamp, max: Timestamp) -> bool {
         self.range.overlaps(min, max) && self.selector.matches(labels) && self.pipeline.stream_can_match(labels)
     }
 
-    /// Whether its time reaches into a range.
+    /// Whether its time range overlaps `range`.
     pub fn reaches(&self, range: TimeRange) -> bool {
         self.range.start < range.end && range.start < self.range.end
     }
 
-    /// Whether it can take rows that lie between these times, both inside.
+    /// Whether it may match rows between `min` and `max`, inclusive.
     pub fn reaches_between(&self, min: Timestamp, max: Timestamp) -> bool {
         self.range.overlaps(min, max)
     }
 
-    /// Whether it takes all rows between these times of every stream that it touches.
+    /// Whether it deletes all rows of matching streams between these times.
     pub fn takes_all(&self, min: Timestamp, max: Timestamp) -> bool {
         self.range.covers(min, max) && self.pipeline.passes_everything()
     }
 
-    /// The time of which it takes every row of the streams that it touches; none where it filters lines.
+    /// The range in which it deletes all rows of matching streams, or `None` if it filters lines.
     pub fn whole_range(&self) -> Option<TimeRange> {
         self.pipeline.passes_everything().then_some(self.range)
     }
 
-    /// What has to be read of rows to decide about them.
+    /// The row data needed to evaluate it.
     pub fn needs(&self) -> &Needs {
         self.pipeline.needs()
     }
 
-    /// What every row that it takes satisfies.
+    /// A condition that every matching row satisfies.
     pub fn probe(&self) -> &Probe {
         self.pipeline.block_probe()
     }
 
-    /// The rows that it takes, of a stream that it touches; ascending.
+    /// The rows that it deletes from a matching stream, ascending.
     pub fn rows(&self, batch: &Batch<'_>, scratch: &mut Scratch) -> Vec<u32> {
         let is_inside = |row: &usize| self.range.contains(Timestamp(batch.timestamps[*row]));
         let inside: Vec<u32> = (0..batch.len()).filter(is_inside).map(|row| row as u32).collect();
@@ -81,7 +81,7 @@ impl Deletion {
     }
 }
 
-/// The rows of a batch that none of `deletions` takes.
+/// The rows of a batch that none of `deletions` matches.
 pub fn undeleted(deletions: &[Arc<Deletion>], batch: &Batch<'_>, scratch: &mut Scratch) -> Selection {
     let times = || batch.timestamps.iter().copied().map(Timestamp);
     let Some((min, max)) = times().min().zip(times().max()) else { return Selection::All };
@@ -100,7 +100,7 @@ pub(crate) fn has_stages(query: &str) -> Result<bool, NoLogQuery> {
 
 fn compile(query: &str) -> Result<(Selector, Pipeline), NoLogQuery> {
     let Ok(Expr::Log(log)) = skald_logql::parse(query) else { return Err(NoLogQuery) };
-    // The present is the same for everybody who applies it.
+    // Use a fixed time, so that every process evaluates the query the same way.
     let pipeline = LogPlan::filter(&log, &Params::over(Timestamp(0), Timestamp(0))).map_err(|_| NoLogQuery)?;
     Ok((Selector::compile(&log.matchers).map_err(|_| NoLogQuery)?, pipeline))
 }

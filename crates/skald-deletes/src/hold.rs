@@ -2,16 +2,16 @@ use crate::request::{as_number, as_text};
 use serde::{Deserialize, Serialize};
 use skald_model::{TenantId, TimeRange, Timestamp};
 
-/// A legal hold: neither retention nor a delete removes a tenant's entries of this time from the store.
+/// A legal hold: protects a tenant's stored entries in a time range from retention and deletes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     pub id: String,
     #[serde(with = "as_text")]
     pub tenant: TenantId,
-    /// First instant inside.
+    /// Inclusive.
     #[serde(with = "as_number")]
     pub start: Timestamp,
-    /// First instant after; [`Timestamp::MAX`] for a hold without an end.
+    /// Exclusive; [`Timestamp::MAX`] for an open-ended hold.
     #[serde(with = "as_number")]
     pub end: Timestamp,
     /// Free text, for people.
@@ -25,7 +25,7 @@ impl Hold {
         TimeRange::new(self.start, self.end)
     }
 
-    /// Whether it keeps any instant of a range.
+    /// Whether it overlaps `range`.
     pub fn reaches(&self, range: TimeRange) -> bool {
         self.start < range.end && range.start < self.end
     }

@@ -1,4 +1,4 @@
-//! Loki's calls for deletes, and ours for receipts and legal holds.
+//! Loki's delete API, plus our endpoints for receipts and legal holds.
 
 mod holds;
 
@@ -21,9 +21,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Tells the id of a request that was accepted.
+/// Response header with the id of an accepted request.
 const ID_HEADER: HeaderName = HeaderName::from_static("x-delete-request-id");
-/// Longest part in which Loki works off a request with stages. Here it only bounds what clients may ask for.
+/// The longest interval into which Loki splits a request with stages. We use it only to validate the parameter.
 const INTERVAL_MAX: i64 = 86_400_000_000_000;
 
 #[derive(Clone)]
@@ -44,7 +44,7 @@ pub fn routes(deletes: Deletes, limits: Arc<dyn TenantLimits>, clock: Arc<dyn Cl
         .with_state(Api { deletes, limits, clock, cancel_period })
 }
 
-/// Why a call was not answered. All texts end with a line break, as Loki's do.
+/// Why a request was refused. As in Loki, all messages end with a newline.
 #[derive(Debug, thiserror::Error)]
 enum Refused {
     #[error(transparent)]
@@ -74,13 +74,13 @@ impl IntoResponse for Refused {
     }
 }
 
-/// As [`called`], for a tenant that may delete.
+/// Like [`called`], but also checks that the tenant may delete.
 fn asked(api: &Api, request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
     let (tenant, params) = called(request)?;
     if api.limits.limits(&tenant).deletion_mode == "disabled" { Err(Refused::Disabled) } else { Ok((tenant, params)) }
 }
 
-/// Who calls, and the parameters of the URL, of each name the first.
+/// The calling tenant and the URL parameters. The first value of a repeated name wins.
 fn called(request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
     let tenant = Asker::found(request.extensions()).tenant()?;
     let (parts, _) = request.into_parts();
@@ -153,7 +153,7 @@ async fn list(State(api): State<Api>, request: HttpRequest) -> Result<Response, 
     let in_force = api.deletes.in_force().await?;
     let overlaps = |request: &&crate::Request| start.is_none_or(|at| request.end >= at) && end.is_none_or(|at| request.start <= at);
     let requests: Vec<Value> = in_force.requests(&tenant).filter(overlaps).map(|request| shown(request, &in_force)).collect();
-    // Loki's clients know no empty list.
+    // Loki's clients expect `null` instead of an empty list.
     let answer = if requests.is_empty() { Value::Null } else { Value::Array(requests) };
     Ok(json_answer(&answer))
 }

@@ -1,4 +1,4 @@
-//! A book, ready to be applied.
+//! A compiled book.
 
 use crate::{Book, DeletesError, Deletion, Hold, Request};
 use skald_model::{TenantId, TimeRange, Timestamp};
@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tracing::error;
 
-/// What is deleted, and what is held, at one moment.
+/// A snapshot of the active deletes and holds.
 #[derive(Debug, Default)]
 pub struct InForce {
     pub book: Book,
@@ -32,31 +32,30 @@ impl InForce {
         InForce { book, by_tenant, unknown }
     }
 
-    /// What a tenant deleted, in the order of the requests. Readers call [`InForce::check`] first.
+    /// A tenant's deletions in request order. Readers call [`InForce::check`] first.
     pub fn of(&self, tenant: &TenantId) -> &[Arc<Deletion>] {
         self.by_tenant.get(tenant).map_or(&[], Vec::as_slice)
     }
 
     /// # Errors
-    /// When one of the tenants deleted something in `range`, and this version cannot tell what.
+    /// When one of the tenants has a delete request in `range` that this version cannot parse.
     pub fn check(&self, tenants: &[TenantId], range: TimeRange) -> Result<(), DeletesError> {
         let unknown = self.unknown.iter().find(|request| tenants.contains(&request.tenant) && range.overlaps(request.start, request.end));
         unknown.map_or(Ok(()), |request| Err(DeletesError::Query(request.id.clone())))
     }
 
-    /// A tenant's requests.
     pub fn requests(&self, tenant: &TenantId) -> impl Iterator<Item = &Request> {
         self.book.requests.iter().filter(move |request| request.tenant == *tenant)
     }
 
-    /// What is to be taken out of a tenant's objects: the requests before the first that was made after `until`, or that cannot be parsed. Objects remember
-    /// the number up to which requests were applied, so none can be skipped.
+    /// The deletions to apply to a tenant's objects. Stops at the first request that was made after `until` or cannot be parsed. Objects
+    /// record the number up to which requests were applied, so none can be skipped.
     pub fn due(&self, tenant: &TenantId, until: Timestamp) -> &[Arc<Deletion>] {
         let due = self.requests(tenant).take_while(|request| request.created <= until && !self.unknown.contains(request));
         &self.of(tenant)[..due.count()]
     }
 
-    /// A tenant's holds that reach into a range.
+    /// A tenant's holds that overlap `range`.
     pub fn holds(&self, tenant: &TenantId, range: TimeRange) -> Vec<Hold> {
         self.book.holds.iter().filter(|hold| hold.tenant == *tenant && hold.reaches(range)).cloned().collect()
     }

@@ -1,11 +1,12 @@
-//! What tenants delete.
+//! Delete requests and legal holds.
 //!
-//! A [`Request`] names lines by a log query and a range of time. All requests of a store stand in one [`Book`], which is replaced whole by the next one, so that all
-//! processes that read the store agree. [`Deletes`] keeps the newest at hand.
+//! A [`Request`] selects lines by a log query and a time range. All requests of a store are in one [`Book`], which is replaced as a whole
+//! so that all processes agree on it. [`Deletes`] caches the newest book.
 //!
-//! - Queries leave out what a [`Deletion`] takes, from the moment at which the request was accepted.
-//! - Compactors take it out of the stored objects once the request can no longer be cancelled ([`Cleaner`]). An object remembers the number up to which that was done.
-//! - The book also has the legal [`Hold`]s, which keep a range of time from deletes and from retention.
+//! - Queries hide the entries that a [`Deletion`] matches as soon as the request is accepted.
+//! - Compactors remove them from stored objects once the request can no longer be cancelled ([`Cleaner`]). Each object records the last
+//!   request number applied to it.
+//! - The book also has the legal [`Hold`]s, which protect a time range from deletes and retention.
 
 mod book;
 mod cleaner;

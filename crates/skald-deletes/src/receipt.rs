@@ -5,14 +5,14 @@ use skald_model::{TenantId, TimeRange};
 use skald_store::hash_chain::{self, ChainError, ObjectRecord, Snapshot};
 use skald_store::{ObjectStore, TableId};
 
-/// One step that took entries of a request out of the store.
+/// One step that removed a request's entries from the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewrite {
     /// RFC 3339.
     pub time: String,
     pub removed_entries: u64,
     pub before: Vec<ObjectRecord>,
-    /// Empty where nothing was left.
+    /// Empty if no entries were left.
     pub after: Vec<ObjectRecord>,
     /// Those of `before` whose files are still in the store.
     pub files_left: Vec<String>,

@@ -1,28 +1,28 @@
 use serde::{Deserialize, Serialize};
 use skald_model::{TenantId, TimeRange, Timestamp};
 
-/// Lines that a tenant wants to be gone.
+/// A tenant's request to delete lines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
-    /// In the order in which requests were accepted, over all tenants, from 1.
+    /// Sequence number across all tenants, in order of acceptance, starting at 1.
     pub number: u64,
-    /// By which its owner knows it.
+    /// The id shown to the tenant.
     pub id: String,
     #[serde(with = "as_text")]
     pub tenant: TenantId,
-    /// A log query. What passes it is to go.
+    /// A log query. Matching entries are deleted.
     pub query: String,
-    /// First and last instant.
+    /// Both `start` and `end` are inclusive.
     #[serde(with = "as_number")]
     pub start: Timestamp,
     #[serde(with = "as_number")]
     pub end: Timestamp,
     #[serde(with = "as_number")]
     pub created: Timestamp,
-    /// When all that was stored then had gone through it.
+    /// When it had been applied to all objects stored at that time.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "as_optional_number")]
     pub processed: Option<Timestamp>,
-    /// Entries that compactors took out of stored objects, those of all copies.
+    /// Entries that compactors removed from stored objects, counting every replica.
     #[serde(default)]
     pub removed: u64,
 }

@@ -13,31 +13,31 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Age from which the book is read again, in case that other processes changed it and the news of that was lost.
+/// Age at which the book is reread, in case a change notification was lost.
 const FRESH: Duration = Duration::from_secs(60);
-/// Most requests of a tenant that are kept, the processed ones among them: each query looks at those of its time.
+/// Maximum requests per tenant, including processed ones. Every query checks those in its time range.
 pub const REQUESTS_MAX: usize = 1000;
-/// Most legal holds of a tenant.
+/// Maximum legal holds per tenant.
 const HOLDS_MAX: usize = 100;
-/// How long a request stays in force for what comes late, after all that was stored had gone through it.
+/// How long a processed request stays active to catch late entries.
 pub const LATE: Duration = Duration::from_secs(30 * 86_400);
-/// How often a change is tried again that others were faster with.
+/// Maximum attempts for a change that keeps losing races.
 const ATTEMPTS_MAX: usize = 10;
 
-/// Tells processes that share a store of new books at once.
+/// Notifies the processes that share a store of new books.
 #[async_trait]
 pub trait News: Send + Sync + 'static {
-    /// The highest number of a book that was heard of.
+    /// The highest announced book number.
     fn newest(&self) -> u64;
 
-    /// Tells all others of a book.
+    /// Announces a book to all other processes.
     ///
     /// # Errors
-    /// When it is not certain that they will hear of it.
+    /// When delivery is uncertain.
     async fn tell(&self, number: u64) -> Result<(), Box<dyn Error + Send + Sync>>;
 }
 
-/// For a store that one process answers queries over.
+/// For a store that only one process queries.
 pub struct NoOtherProcess;
 
 #[async_trait]
@@ -51,7 +51,7 @@ impl News for NoOtherProcess {
     }
 }
 
-/// The delete requests of a store, at hand for queries and compactors. Clones share them.
+/// A store's delete requests, cached for queries and compactors. Clones share the cache.
 #[derive(Clone)]
 pub struct Deletes(Arc<Shared>);
 
@@ -60,7 +60,7 @@ struct Shared {
     seams: Seams,
     news: Arc<dyn News>,
     known: RwLock<Known>,
-    /// Held by the one that reads or changes the book.
+    /// Held while reading or changing the book.
     turn: tokio::sync::Mutex<()>,
 }
 
@@ -71,18 +71,18 @@ struct Known {
     read_at: Option<Duration>,
 }
 
-/// What a compactor did for the requests of a tenant.
+/// A compactor's progress on a tenant's requests.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Entries that it took out, by the id of the request.
+    /// Number of removed entries, by request id.
     pub removed: BTreeMap<String, u64>,
-    /// Numbers of the requests that all stored objects have gone through.
+    /// Numbers of the requests applied to all stored objects.
     pub processed: Vec<u64>,
-    /// Numbers of the requests that need not stay in force any longer.
+    /// Numbers of the requests that can be dropped.
     pub over: Vec<u64>,
 }
 
-/// Why a request was not accepted or not found, or what is deleted is not known.
+/// Why an operation on delete requests or holds failed.
 #[derive(Debug, thiserror::Error)]
 pub enum DeletesError {
     #[error(transparent)]
@@ -90,7 +90,7 @@ pub enum DeletesError {
     /// A request of a later version.
     #[error("this version cannot parse the query of delete request {0}: upgrade this process, or cancel the request")]
     Query(String),
-    /// Others may not know of a change that was made.
+    /// The change was made, but announcing it failed.
     #[error("the delete requests have changed, but other processes may not know yet")]
     Untold(#[source] Box<dyn Error + Send + Sync>),
     #[error("the delete requests are being changed by too many others")]
@@ -117,7 +117,6 @@ pub enum DeletesError {
 }
 
 impl DeletesError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Book(error) => error.kind(),
@@ -136,15 +135,15 @@ impl Deletes {
         Deletes(Arc::new(Shared { store, seams, news, known: RwLock::default(), turn: tokio::sync::Mutex::default() }))
     }
 
-    /// What is in force, without asking anybody.
+    /// The cached deletes and holds, without I/O.
     pub fn known(&self) -> Arc<InForce> {
         self.0.known.read().in_force.clone()
     }
 
-    /// What is in force now.
+    /// The current deletes and holds.
     ///
     /// # Errors
-    /// When others are known to have changed it, or it was never read, and the store does not say.
+    /// When the book is unread or known to be stale, and reading it fails.
     pub async fn in_force(&self) -> Result<Arc<InForce>, DeletesError> {
         let known = {
             let known = self.0.known.read();
@@ -163,9 +162,9 @@ impl Deletes {
         }
     }
 
-    /// Reads the book again in the background: nobody told of a change.
+    /// Rereads the book in the background, since no change was announced.
     fn read_soon(&self) {
-        // The next one comes when this is old again.
+        // Reset the age now, so that only one refresh starts per period.
         self.0.known.write().read_at = Some(self.0.seams.clock.monotonic());
         let deletes = self.clone();
         let read = async move {
@@ -176,10 +175,10 @@ impl Deletes {
         self.0.seams.spawner.spawn("delete requests", Box::pin(read));
     }
 
-    /// Reads the book, once for all who wait for it.
+    /// Reads the book. Concurrent callers can share a read.
     ///
     /// # Errors
-    /// When the store does not say.
+    /// When the book cannot be read.
     pub async fn read(&self) -> Result<Arc<InForce>, DeletesError> {
         let wanted = self.0.news.newest();
         let begun = self.0.seams.clock.monotonic();
@@ -196,21 +195,21 @@ impl Deletes {
 
     fn take(&self, book: Book) -> Arc<InForce> {
         let before = self.known();
-        // An older book than one that was seen is none: the store lost some, or lists them late.
+        // Ignore a book older than ours: the store has lost some, or its listing is stale.
         let in_force = if book.number > before.book.number { Arc::new(InForce::new(book, &before)) } else { before };
         *self.0.known.write() = Known { in_force: in_force.clone(), read_at: Some(self.0.seams.clock.monotonic()) };
         in_force
     }
 
-    /// Accepts a request: it is in force everywhere when this returns its id.
+    /// Accepts a request and returns its id. It is active everywhere when this returns.
     ///
     /// # Errors
-    /// See [`DeletesError`]. It may be in force then, or come into force.
+    /// See [`DeletesError`]. The request may still take effect, now or later.
     pub async fn add(&self, tenant: &TenantId, query: &str, start: Timestamp, end: Timestamp) -> Result<String, DeletesError> {
         let id = self.draw_id();
         let created = self.0.seams.clock.now();
         self.change(|book| {
-            // An attempt that seemed outrun may be what the others built on.
+            // An attempt that seemed to lose a race may have succeeded, with others building on it.
             if book.requests.iter().any(|request| request.id == id && request.created == created) {
                 return Ok(());
             }
@@ -229,7 +228,7 @@ impl Deletes {
         Ok(id)
     }
 
-    /// Takes a request back, unless it was made more than `period` ago and not by `force`. What was taken out of stored objects does not come back.
+    /// Cancels a request. Needs `force` if it is older than `period` or partly applied. Entries already removed are not restored.
     ///
     /// # Errors
     /// See [`DeletesError`].
@@ -251,7 +250,7 @@ impl Deletes {
         .await
     }
 
-    /// Notes what a compactor did.
+    /// Records a compactor's progress.
     ///
     /// # Errors
     /// See [`DeletesError`].
@@ -270,7 +269,7 @@ impl Deletes {
         .await
     }
 
-    /// A request, while it is in force, and what it did to the store.
+    /// Returns a request, if it is still active, and the rewrites that it caused.
     ///
     /// # Errors
     /// See [`DeletesError`].
@@ -283,7 +282,7 @@ impl Deletes {
     /// Places a legal hold.
     ///
     /// # Errors
-    /// See [`DeletesError`]. It may be in force then, or come into force.
+    /// See [`DeletesError`]. The hold may still take effect, now or later.
     pub async fn hold(&self, tenant: &TenantId, range: TimeRange, reason: &str) -> Result<Hold, DeletesError> {
         let (TimeRange { start, end }, created) = (range, self.0.seams.clock.now());
         let hold = Hold { id: self.draw_id(), tenant: tenant.clone(), start, end, reason: reason.to_owned(), created };
@@ -319,7 +318,7 @@ impl Deletes {
         format!("{:08x}", self.0.seams.random.next_u64() as u32)
     }
 
-    /// Replaces the book by what `change` makes of it, which is asked again when others were faster.
+    /// Applies `change` to the newest book and publishes it. Calls `change` again after losing a race.
     async fn change(&self, change: impl Fn(&mut Book) -> Result<(), DeletesError>) -> Result<(), DeletesError> {
         let _turn = self.0.turn.lock().await;
         let (store, random) = (self.0.store.as_ref(), self.0.seams.random.as_ref());
