@@ -41,9 +41,9 @@ use tokio::sync::{Semaphore, watch};
 use tower::ServiceExt;
 use tracing::{debug, warn};
 
-/// Largest head of a request, without what its URL is shortened by.
+/// Maximum size of a request head, excluding a long query that was set aside.
 const HEAD_BYTES_MAX: usize = 256 << 10;
-/// Most requests at a time on one HTTP/2 connection.
+/// Maximum concurrent requests per HTTP/2 connection.
 const STREAMS_MAX: u32 = 1024;
 /// Pause after a connection could not be accepted, as when the process is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -64,7 +64,6 @@ pub enum ServeError {
 }
 
 impl ServeError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Listen { .. } => ErrorKind::Unavailable,
@@ -81,17 +80,17 @@ pub struct HttpServer {
     clock: Arc<dyn Clock>,
 }
 
-/// How far a server is from its end.
+/// A server's shutdown phase.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd)]
 enum Phase {
     Serving,
-    /// Nothing new is accepted; what is in progress goes on.
+    /// Accepts nothing new; running requests continue.
     Draining,
     /// Connections are closed.
     Cut,
 }
 
-/// What the task that accepts connections works with.
+/// State of the accept loop.
 struct Acceptor {
     listener: Box<dyn Listener>,
     router: Router,
@@ -104,8 +103,8 @@ struct Acceptor {
 }
 
 impl HttpServer {
-    /// Listens on `address` and serves `router` within `limits`, which may be a number of connections alone; `connections` shows how many are open.
-    /// Handlers find the peer in `ConnectInfo<SocketAddr>`, and the query of a URL by [`query_of`].
+    /// Listens on `address` and serves `router`. `limits` may be just a connection count, and `connections` tracks the open ones. Handlers
+    /// get the peer from `ConnectInfo<SocketAddr>` and the query string from [`query_of`].
     ///
     /// # Errors
     /// [`ServeError::Listen`]
@@ -124,7 +123,7 @@ impl HttpServer {
         Ok(acceptor.start(address, stop))
     }
 
-    /// As [`HttpServer::start`], on connections that `tls` encrypts, if it is there. Handlers find a [`ClientCertificate`].
+    /// Like [`HttpServer::start`], with optional TLS. Handlers get a [`ClientCertificate`].
     ///
     /// # Errors
     /// [`ServeError::Listen`]
@@ -147,20 +146,20 @@ impl HttpServer {
         self.address
     }
 
-    /// Accepts nothing new, lets requests in progress end, and after `bound` closes the connections of those that have not.
+    /// Stops accepting, waits up to `bound` for running requests, then closes the remaining connections.
     pub async fn stop(mut self, bound: Duration) {
         self.stop.send_replace(Phase::Draining);
         let drained = matches!(select(pin!(self.done.wait_for(|done| *done)), self.clock.sleep(bound)).await, Either::Left(_));
         if !drained {
             warn!(address = %self.address, "requests still in progress, closing their connections");
             self.stop.send_replace(Phase::Cut);
-            // The task is gone only together with the runtime.
+            // This fails only if the runtime has shut down.
             let _ = self.done.wait_for(|done| *done).await;
         }
     }
 }
 
-/// Begins to listen, and says where.
+/// Binds `address` and returns the listener with its actual address.
 async fn listen(address: SocketAddr, network: &dyn Network) -> Result<(Box<dyn Listener>, SocketAddr), ServeError> {
     let refused = |source| ServeError::Listen { address, source };
     let listener = network.listen(address).await.map_err(refused)?;
@@ -211,7 +210,7 @@ impl Acceptor {
                 }
             }
         }
-        // The port is free for the next process before the last request has ended.
+        // Free the port for the next process before waiting for running requests.
         drop(self.listener);
         graceful.shutdown().await;
     }
@@ -257,7 +256,7 @@ impl Acceptor {
     }
 }
 
-/// Takes all but one slash off the beginning of a path: addresses that end with a slash are often put before paths that begin with one.
+/// Collapses leading slashes in a path. Clients often join a base URL that ends in a slash with a path that starts with one.
 fn clean(uri: &mut Uri) {
     let rest = uri.path_and_query().and_then(|path| path.as_str().strip_prefix("//"));
     let Some(rest) = rest.map(|rest| format!("/{}", rest.trim_start_matches('/'))) else { return };
@@ -268,7 +267,7 @@ fn clean(uri: &mut Uri) {
 
 fn builder(limits: &ConnectionLimits) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
-    // The connection itself has the limits of time.
+    // `ClientConnection` enforces the timeouts.
     builder.http1().header_read_timeout(None).max_buf_size(HEAD_BYTES_MAX);
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).max_concurrent_streams(STREAMS_MAX).max_header_list_size(HEAD_BYTES_MAX as u32);

@@ -1,8 +1,8 @@
 //! What every process needs around its services: the real clock, randomness, threads, disk and network; logs, metrics, traces and readiness; listeners;
 //! an orderly start and stop.
 //!
-//! [`run()`] is the frame of a `main`: it loads the configuration, hands a [`Runtime`] to the function that builds the parts, waits for a signal, and
-//! stops the parts in the reverse of their order within a bound.
+//! [`run()`] is the body of a `main`. It loads the configuration, passes a [`Runtime`] to the function that builds the components, waits
+//! for a signal, and stops them in reverse order within a timeout.
 
 mod grpc;
 mod http_server;
@@ -16,7 +16,7 @@ mod routes;
 mod run;
 mod seam;
 mod serve;
-/// From the headers of a request to whose data it is about.
+/// Determines a request's tenants from its headers.
 pub mod tenancy;
 mod tls;
 mod traces;

@@ -12,19 +12,17 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::{Layer, Registry, reload};
 
-/// Takes messages or spans.
+/// A tracing layer for log messages or spans.
 pub(crate) type AnyLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
-/// Where log messages go, and by what their level changes.
+/// The log subscriber and a handle to change its level.
 pub struct Logging {
-    /// Takes the messages.
     pub subscriber: Box<dyn Subscriber + Send + Sync>,
-    /// Changes the level.
     pub control: LogControl,
 }
 
 impl Logging {
-    /// Writes messages of `level` and above to `writer`, one a line.
+    /// Writes messages of `level` and above to `writer`, one per line.
     pub fn new<W>(level: LogLevel, format: LogFormat, writer: W) -> Self
     where
         W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
@@ -32,7 +30,7 @@ impl Logging {
         Self::with_spans(level, format, writer, None)
     }
 
-    /// The same beside what takes spans.
+    /// Like `new`, with an additional layer for spans.
     pub(crate) fn with_spans<W>(level: LogLevel, format: LogFormat, writer: W, spans: Option<AnyLayer>) -> Self
     where
         W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
@@ -52,8 +50,8 @@ impl Logging {
     }
 }
 
-/// Our own messages from `level` up; those of libraries from warnings up at least. What the search for credentials and region warns of at each
-/// place that has none is for those who debug: where all fail, we say so.
+/// Logs our messages from `level` up, and libraries' from `warn` or `level`, whichever is stricter. `aws_config` warns about every source
+/// that lacks credentials or a region, so we show that only when debugging and report a total failure ourselves.
 fn targets(level: LogLevel) -> Targets {
     let level = match level {
         LogLevel::Trace => LevelFilter::TRACE,
@@ -77,7 +75,7 @@ struct Control {
 }
 
 impl LogControl {
-    /// The level in force.
+    /// The current level.
     pub fn level(&self) -> LogLevel {
         *self.0.level.lock()
     }
@@ -104,7 +102,7 @@ where
     fn format_event(&self, _: &FmtContext<'_, S, N>, mut writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
         let metadata = event.metadata();
         let level = metadata.level().as_str().to_ascii_lowercase();
-        // The time of a message is that of the machine: it stays right where the clock of a simulation does not reach.
+        // Log timestamps use the system clock, independent of any simulated one.
         write!(writer, "ts={:.6} level={level} target={}", jiff::Timestamp::now(), metadata.target())?;
         let mut pairs = Pairs::default();
         event.record(&mut pairs);
@@ -112,7 +110,7 @@ where
     }
 }
 
-/// Collects fields, the message apart so that it comes first.
+/// Collects fields, keeping the message separate so that it is printed first.
 #[derive(Default)]
 struct Pairs {
     message: String,

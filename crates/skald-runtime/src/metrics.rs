@@ -33,7 +33,7 @@ impl Metrics {
         with(&mut self.0.lock().skald)
     }
 
-    /// Lets a part register metrics that others know under their whole names: these get no prefix.
+    /// Registers metrics with well-known names, without a prefix.
     pub fn register_unprefixed<T>(&self, with: impl FnOnce(&mut Registry) -> T) -> T {
         with(&mut self.0.lock().process)
     }
@@ -50,7 +50,7 @@ impl Metrics {
     }
 }
 
-/// Commit that this was built from, where the build said so.
+/// The commit that this was built from, if the build recorded it.
 pub(crate) fn revision() -> &'static str {
     option_env!("SKALD_REVISION").unwrap_or("unknown")
 }

@@ -17,7 +17,7 @@ use tower_http::catch_panic::CatchPanicLayer;
 /// Upper bounds of the buckets in seconds.
 const BUCKETS: [f64; 13] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 25.0];
 
-/// Counts requests and their durations until the head of the answer, and turns a panic into an answer with status 500. A cheap handle.
+/// Records request counts and the time until response headers, and turns panics into status 500. A cheap handle.
 #[derive(Clone)]
 pub struct RequestMetrics {
     durations: Family<RequestLabels, Histogram, fn() -> Histogram>,
@@ -40,7 +40,7 @@ struct RouteLabels {
 }
 
 impl RequestMetrics {
-    /// Registers the metrics; once a process.
+    /// Registers the metrics. Call once per process.
     pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> Self {
         let of_requests = RequestMetrics {
             durations: Family::new_with_constructor(|| Histogram::new(BUCKETS)),
@@ -57,7 +57,7 @@ impl RequestMetrics {
         of_requests
     }
 
-    /// Wraps every route of `router`, and what answers where there is none.
+    /// Wraps every route of `router`, including the fallback.
     pub fn wrap(&self, router: Router) -> Router {
         let panics = self.panics.clone();
         let on_panic = move |_: Box<dyn Any + Send>| {
@@ -69,7 +69,7 @@ impl RequestMetrics {
     }
 }
 
-/// Counts a request as waiting until it is answered or given up.
+/// Counts a request as in flight until it is answered or cancelled.
 struct Waiting(Gauge);
 
 impl Drop for Waiting {
@@ -93,14 +93,14 @@ async fn measure(State(metrics): State<RequestMetrics>, request: Request, next: 
     response
 }
 
-/// Methods anyone may make up are one.
+/// Unknown methods share one label value, since clients can invent any.
 pub(crate) fn method_label(method: &Method) -> &'static str {
     let known = [Method::GET, Method::POST, Method::PUT, Method::DELETE, Method::HEAD, Method::OPTIONS, Method::PATCH];
     let names = ["GET", "POST", "PUT", "DELETE", "HEAD", "OPTIONS", "PATCH"];
     known.iter().position(|one| one == method).map_or("other", |at| names[at])
 }
 
-/// `/loki/api/v1/label/{name}/values` is `loki_api_v1_label_name_values`; that of a gRPC service stays as it is.
+/// Turns `/loki/api/v1/label/{name}/values` into `loki_api_v1_label_name_values`. gRPC service names are kept.
 fn route_label(template: &str) -> String {
     if let Some(service) = template.strip_suffix("/{*rest}").filter(|service| service.contains('.')) {
         return service.to_owned();

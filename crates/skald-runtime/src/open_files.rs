@@ -2,12 +2,11 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the limit on open files and connections to what the system allows. The usual one of 1,024 is meant for programs that wait for files by `select`,
-/// which this one does not.
+/// Raises the soft limit on open files to the hard limit. The usual 1,024 is meant for programs that use `select`, which we do not.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {
-        // Where the system refuses, what was allowed before has to do.
+        // Best effort: on failure the old limit stays.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     }
 }

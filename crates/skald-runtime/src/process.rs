@@ -6,10 +6,10 @@ use skald_model::seam::Disk;
 use std::fmt;
 use std::path::Path;
 
-/// Ticks a second in `/proc/self/stat`: fixed by the kernel's interface.
+/// Ticks per second in `/proc/self/stat`, fixed by the kernel ABI.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// Memory, processor time and open files, read from `/proc` when they are asked for. What cannot be read is left out.
+/// Memory, CPU time and open files, read from `/proc` at scrape time. Unreadable values are omitted.
 #[derive(Debug)]
 pub(crate) struct ProcessMetrics;
 
@@ -33,7 +33,7 @@ impl Collector for ProcessMetrics {
     }
 }
 
-/// Name of this machine. Not from `/proc`, whose files say that they have no bytes.
+/// The host name. Not read from `/proc`, whose files report a size of zero.
 pub fn host_name(disk: &dyn Disk) -> Option<String> {
     let name = disk.read(Path::new("/etc/hostname")).ok()?;
     let name = String::from_utf8_lossy(&name).trim().to_owned();
@@ -51,7 +51,7 @@ fn resident_bytes(status: &str) -> Option<i64> {
 
 #[allow(clippy::disallowed_methods, reason = "the process looks at itself; nothing of this is data")]
 fn open_files() -> Option<i64> {
-    // Less the one through which the directory is read.
+    // Subtract the descriptor used to read the directory.
     Some(std::fs::read_dir("/proc/self/fd").ok()?.count() as i64 - 1)
 }
 

@@ -3,7 +3,7 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Whether the process can serve. Parts register by name and say how they are; a cheap handle.
+/// Whether the process can serve. Components register by name and report their state. A cheap handle.
 #[derive(Clone)]
 pub struct Readiness(Arc<Inner>);
 
@@ -18,18 +18,14 @@ struct State {
     stopping: bool,
 }
 
-/// How a part is. Prints as `/services` shows it.
+/// A component's state, displayed as in `/services`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PartState {
-    /// Not yet at work.
     Starting,
-    /// At work.
     Running,
-    /// At work, and not to be sent requests, for this reason.
+    /// Running, but not ready for requests, with the reason.
     NotReady(String),
-    /// Ending.
     Stopping,
-    /// Ended.
     Terminated,
     /// Ended by an error.
     Failed(String),
@@ -48,12 +44,12 @@ impl fmt::Display for PartState {
 }
 
 impl Readiness {
-    /// Nothing is registered; that is ready.
+    /// With no components registered, the process is ready.
     pub fn new() -> Self {
         Readiness(Arc::new(Inner { state: Mutex::default(), changes: watch::channel(()).0 }))
     }
 
-    /// Adds a part, which is starting until it says otherwise.
+    /// Adds a component in the `Starting` state.
     pub fn register(&self, name: &'static str) -> Part {
         let mut state = self.0.state.lock();
         state.parts.push((name, PartState::Starting));
@@ -66,7 +62,7 @@ impl Readiness {
     /// Ready, or the text that `/ready` answers with 503.
     ///
     /// # Errors
-    /// The process stops, a part is not running, or a running part says why it is not ready.
+    /// When the process is stopping, or a component is not running or not ready.
     pub fn check(&self) -> Result<(), String> {
         let state = self.0.state.lock();
         if state.stopping {
@@ -96,13 +92,13 @@ impl Readiness {
         self.0.state.lock().parts.clone()
     }
 
-    /// From now on nothing is ready.
+    /// Marks the process as permanently not ready.
     pub fn set_stopping(&self) {
         self.0.state.lock().stopping = true;
         self.0.changes.send_replace(());
     }
 
-    /// Sees every change.
+    /// Subscribes to changes.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.0.changes.subscribe()
     }
@@ -123,7 +119,7 @@ fn title(name: &str) -> String {
     name.split(' ').map(word).collect::<Vec<String>>().join(" ")
 }
 
-/// By what a part says how it is; a cheap handle.
+/// A cheap handle through which a component reports its state.
 #[derive(Clone)]
 pub struct Part {
     readiness: Readiness,
@@ -131,22 +127,19 @@ pub struct Part {
 }
 
 impl Part {
-    /// At work, and ready.
     pub fn ready(&self) {
         self.set(PartState::Running);
     }
 
-    /// At work, and not to be sent requests.
+    /// Marks the component as running but not ready for requests.
     pub fn not_ready(&self, why: impl Into<String>) {
         self.set(PartState::NotReady(why.into()));
     }
 
-    /// Ending.
     pub fn stopping(&self) {
         self.set(PartState::Stopping);
     }
 
-    /// Ended.
     pub fn stopped(&self) {
         self.set(PartState::Terminated);
     }

@@ -12,10 +12,10 @@ use skald_config::{Loaded, LogLevel, render, render_diff};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The version of Loki whose API this is, for clients that choose features by it.
+/// The Loki version whose API we implement, for clients that enable features by version.
 pub const LOKI_VERSION: &str = "3.5.0";
 
-/// What the common routes show.
+/// State for the common routes.
 #[derive(Clone)]
 pub struct Common {
     /// The configuration and its defaults.
@@ -40,7 +40,7 @@ pub fn common_routes(common: Common) -> Router {
         .with_state(common)
 }
 
-/// The lists of rules and alerts where there is no ruler.
+/// Empty rule and alert lists, for processes without a ruler.
 pub(crate) fn no_rules() -> Router {
     Router::new()
         .route("/prometheus/api/v1/rules", get(async |request: Request| nothing_of("groups", request.extensions())))
@@ -121,7 +121,7 @@ async fn build_info() -> Response {
     .into_response()
 }
 
-/// An empty list of `what` a ruler has. Grafana asks every data source for both, and shows an error to all users where there is no answer.
+/// An empty list of `what`. Grafana requests rules and alerts from every data source, and shows all users an error if that fails.
 fn nothing_of(what: &str, extensions: &Extensions) -> Response {
     match Asker::found(extensions).tenant() {
         Ok(_) => Json(json!({"status": "success", "data": {what: []}, "errorType": "", "error": ""})).into_response(),

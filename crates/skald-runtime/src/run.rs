@@ -16,14 +16,14 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info, warn};
 
-/// Exit code of a configuration or arguments that are wrong.
+/// Exit code for invalid configuration or arguments.
 const EXIT_USAGE: u8 = 2;
 
 /// Runs a process named `name` until it is told to stop.
 ///
-/// Loads the configuration of `source`, starts logging and the tokio runtime, and has `start` build the parts; `start` returns once they run, having
-/// registered by [`Runtime::on_stop`] what is to be stopped. On SIGTERM or SIGINT, also while `start` still runs, the process says that it is not ready
-/// and stops the parts, last first, within `server.graceful_shutdown_timeout`. A second signal ends it at once.
+/// Loads the configuration from `source`, starts logging and the tokio runtime, and calls `start` to build the components. `start`
+/// registers stop hooks with [`Runtime::on_stop`] and returns once everything runs. On SIGTERM or SIGINT, even during `start`, the process
+/// reports not ready and runs the hooks in reverse order within `server.graceful_shutdown_timeout`. A second signal exits immediately.
 ///
 /// Exits with 0 after an orderly stop, 2 for a wrong configuration, and 1 for anything else.
 pub fn run<F, Fut>(name: &'static str, source: Source, start: F) -> ExitCode
@@ -62,14 +62,14 @@ where
             Err(error) => failed(&error, "cannot wait for signals"),
         }
     });
-    // Jobs that still block on the disk must not keep the process.
+    // Jobs still blocked on the disk must not delay the exit.
     tokio.shutdown_background();
     code
 }
 
-/// Before there is a log, the operator at the terminal is told.
+/// Prints to stderr, because logging is not set up yet.
 fn refuse_configuration(name: &str, error: &ConfigError) -> ExitCode {
-    // When even that fails there is nobody to tell.
+    // There is nowhere else to report a failed write.
     let _ = writeln!(io::stderr(), "{name}: configuration refused\n{}", chain(error));
     ExitCode::from(EXIT_USAGE)
 }
@@ -125,7 +125,7 @@ where
     code
 }
 
-/// Has the spans sent that wait when all else has stopped.
+/// Flushes the remaining spans after everything else has stopped.
 fn finish_last(runtime: &Runtime, traces: Traces) {
     let spawner = Arc::clone(&runtime.seams().spawner);
     runtime.on_stop("traces", async move {
@@ -134,7 +134,7 @@ fn finish_last(runtime: &Runtime, traces: Traces) {
             traces.finish();
             let _ = done.send(());
         }));
-        // It fails when the job did, and then there is nothing to wait for.
+        // An error means that the job failed, so there is nothing to wait for.
         let _ = finished.await;
     });
 }
@@ -162,7 +162,7 @@ where
     }
 }
 
-/// Stops the parts, last first; false when that took longer than `bound`, and what is left was left.
+/// Stops the components in reverse order. After `bound`, skips the rest and returns `false`.
 async fn stop_parts(runtime: &Runtime, bound: Duration) -> bool {
     let mut over = runtime.seams().clock.sleep(bound);
     while let Some((name, stop)) = runtime.next_stop() {
@@ -177,7 +177,7 @@ async fn stop_parts(runtime: &Runtime, bound: Duration) -> bool {
     true
 }
 
-/// The signals that stop a process, as they come.
+/// A stream of shutdown signals.
 fn signals() -> io::Result<impl Stream<Item = &'static str> + Unpin> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     Ok(stream::poll_fn(move |context| match terminate.poll_recv(context) {

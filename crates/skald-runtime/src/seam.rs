@@ -22,10 +22,10 @@ use std::sync::Arc;
 
 /// The real seams. Must be called within a tokio runtime, on which tasks and blocking jobs then run.
 ///
-/// `cpu_threads` 0 is one thread for each core.
+/// A `cpu_threads` of 0 means one thread per core.
 ///
 /// # Errors
-/// The system gives no randomness or no threads.
+/// When the OS random source is unavailable or threads cannot be spawned.
 pub fn seams(cpu_threads: usize, metrics: &Metrics) -> io::Result<Seams> {
     crate::open_files::raise_limit();
     let threads = if cpu_threads == 0 { std::thread::available_parallelism().map_or(1, usize::from) } else { cpu_threads };

@@ -25,7 +25,7 @@ use tonic_health::ServingStatus;
 use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::{HealthReporter, HealthService};
 
-/// What the parts of a process are built with. A cheap handle.
+/// The shared facilities from which a process builds its components. A cheap handle.
 #[derive(Clone)]
 pub struct Runtime(Arc<Inner>);
 
@@ -36,28 +36,25 @@ struct Inner {
     stops: Mutex<Vec<(&'static str, BoxFuture<'static, ()>)>>,
     end: watch::Sender<Option<&'static str>>,
     stopping: watch::Sender<bool>,
-    /// Read when it is needed first.
+    /// Loaded on first use.
     grpc_tls: OnceLock<Option<Arc<Tls>>>,
 }
 
 /// Where a process listens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Serving {
-    /// The HTTP port.
     pub http: SocketAddr,
-    /// The gRPC port.
     pub grpc: SocketAddr,
 }
 
 impl Runtime {
-    /// From its parts; [`crate::run()`] does this for a process.
+    /// Normally called by [`crate::run()`].
     pub fn new(common: Common, seams: Seams) -> Self {
         let config = Arc::new(common.loaded.config.clone());
         let (end, stopping) = (watch::channel(None).0, watch::channel(false).0);
         Runtime(Arc::new(Inner { common, config, seams, stops: Mutex::default(), end, stopping, grpc_tls: OnceLock::new() }))
     }
 
-    /// The configuration in force.
     pub fn config(&self) -> &Arc<Config> {
         &self.0.config
     }
@@ -67,11 +64,11 @@ impl Runtime {
         &self.0.seams
     }
 
-    /// A processor pool for pushes alone, as large as that of the seams. Queries do not stand behind pushes in one queue; the system shares the cores between
-    /// both.
+    /// A separate CPU pool for pushes, the same size as the main one, so that queries do not queue behind pushes. The OS divides the cores
+    /// between the two.
     ///
     /// # Errors
-    /// The system gives no threads.
+    /// When threads cannot be spawned.
     pub fn push_pool(&self) -> io::Result<Arc<dyn CpuPool>> {
         Ok(Arc::new(CrossbeamPool::named("push_cpu", self.seams().cpu.threads(), self.metrics())?))
     }
@@ -81,15 +78,15 @@ impl Runtime {
         &self.0.common.metrics
     }
 
-    /// Where parts say how they are.
+    /// Where components report their state.
     pub fn readiness(&self) -> &Readiness {
         &self.0.common.readiness
     }
 
-    /// The limits of tenants: `limits_config` and the file of `runtime_config`, which is read again while the process runs. Called once; blocks on the disk.
+    /// Tenant limits from `limits_config` and the `runtime_config` file, which is reloaded while running. Call once. Blocks on the disk.
     ///
     /// # Errors
-    /// The file cannot be read or is wrong.
+    /// When the file is unreadable or invalid.
     pub fn tenant_limits(&self) -> Result<Arc<Overrides>, ConfigError> {
         let seams = self.seams();
         let overrides = Overrides::load(&self.0.config, Arc::clone(&seams.disk))?;
@@ -98,32 +95,33 @@ impl Runtime {
         Ok(overrides)
     }
 
-    /// Has `stop` run when the process stops: what was registered last runs first, one after the other.
+    /// Registers a stop hook. Hooks run one at a time, in reverse order of registration.
     pub fn on_stop(&self, name: &'static str, stop: impl Future<Output = ()> + Send + 'static) {
         self.0.stops.lock().push((name, Box::pin(stop)));
     }
 
-    /// Stops the process, as a signal would, but with an exit code that says that it failed.
+    /// Shuts down as on a signal, but exits with a failure code.
     pub fn stop(&self, why: &'static str) {
         self.0.end.send_replace(Some(why));
     }
 
-    /// Completes when the process begins to stop. Streams without an end, such as tails, end then.
+    /// Completes when shutdown begins. Endless streams, such as tails, should end then.
     pub fn stopping(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut stopping = self.0.stopping.subscribe();
         async move {
-            // An error is the end of the runtime itself.
+            // An error means that the runtime is gone.
             let _ = stopping.wait_for(|stopping| *stopping).await;
         }
     }
 
-    /// Listens on both ports: `http` and the common routes on the one, `grpc` and the standard health service, which follows readiness, on the other.
+    /// Serves `http` and the common routes on the HTTP port. Serves `grpc` and the standard health service, which follows readiness, on the
+    /// gRPC port.
     ///
-    /// Returns at once; what is served may not be ready yet. Both servers stop, by [`Runtime::on_stop`], before everything that was registered earlier,
-    /// within half of `server.graceful_shutdown_timeout`.
+    /// Returns without waiting for readiness. Both servers stop, via [`Runtime::on_stop`], before anything registered earlier, and within
+    /// half of `server.graceful_shutdown_timeout`.
     ///
     /// # Errors
-    /// A port cannot be listened on; then neither is. Or a file of `server.grpc_tls` is wrong.
+    /// When a `server.grpc_tls` file is invalid, or a port cannot be bound, in which case neither stays open.
     pub async fn serve(&self, http: Router, grpc: tonic::service::Routes) -> Result<Serving, ServeError> {
         Ok(self.listen().await?.open(http, grpc))
     }
@@ -151,19 +149,19 @@ impl Runtime {
         why.unwrap_or("the runtime ended")
     }
 
-    /// Tells everyone that the process stops.
+    /// Signals that shutdown has begun.
     pub(crate) fn set_stopping(&self) {
         self.readiness().set_stopping();
         self.0.stopping.send_replace(true);
     }
 
-    /// What is to be stopped next.
+    /// Pops the next stop hook.
     pub(crate) fn next_stop(&self) -> Option<(&'static str, BoxFuture<'static, ()>)> {
         self.0.stops.lock().pop()
     }
 }
 
-/// What became of the last look at the file with limits of tenants.
+/// Metrics for the last reload of the tenant limits file.
 #[derive(Debug)]
 struct ReloadMetrics(Weak<Overrides>);
 
@@ -176,12 +174,12 @@ impl Collector for ReloadMetrics {
     }
 }
 
-/// What is answered where there is nothing.
+/// The fallback for unknown routes.
 async fn not_found() -> Response {
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
 
-/// Refuses what is not gRPC. Without this, whatever is posted to the wrong port would be answered with status 200 and look taken.
+/// Rejects non-gRPC requests. Otherwise a push sent to the wrong port would get status 200 and appear to succeed.
 async fn only_grpc(request: Request, next: Next) -> Response {
     let content_type = request.headers().get(CONTENT_TYPE).map_or(&b""[..], |value| value.as_bytes());
     if content_type.starts_with(b"application/grpc") {

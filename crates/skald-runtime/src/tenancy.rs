@@ -8,7 +8,7 @@ use std::borrow::Cow;
 /// Header that names the tenant, or several for a query, joined by `|`.
 pub const TENANT_HEADER: &str = "x-scope-orgid";
 
-/// The tenant of every request where authentication is off.
+/// The tenant of every request when authentication is off.
 pub const NO_AUTH_TENANT: &str = "fake";
 
 /// Why a request has no tenant that it may use.
@@ -23,20 +23,19 @@ pub enum TenancyError {
     /// Several tenants where one is wanted.
     #[error("multiple org IDs present")]
     Multiple,
-    /// The header comes twice: whoever looks at one of them alone may take the request for another tenant's.
+    /// The header is repeated. Software that reads only one value could attribute the request to the wrong tenant.
     #[error("more than one X-Scope-OrgID header")]
     Repeated,
 }
 
 impl TenancyError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Missing | Self::Invalid(_) | Self::Multiple | Self::Repeated => ErrorKind::InvalidInput,
         }
     }
 
-    /// Status of the answer: 401 where no tenant was named, which no [`ErrorKind`] says.
+    /// The response status. A missing tenant is 401, which no [`ErrorKind`] maps to.
     pub fn status(&self) -> StatusCode {
         match self {
             Self::Missing => StatusCode::UNAUTHORIZED,
@@ -44,7 +43,7 @@ impl TenancyError {
         }
     }
 
-    /// Body of the answer. Only the missing tenant's ends with a newline; routes whose errors all do add theirs.
+    /// The response body. Only `Missing` ends with a newline; routes that need one on all errors add it.
     pub fn body(&self) -> String {
         match self {
             Self::Missing => format!("{self}\n"),
@@ -53,7 +52,7 @@ impl TenancyError {
     }
 }
 
-/// Who asks. Found out once for each request, by the layer of [`identified`]; what a request may do with it, its route decides.
+/// The tenants that a request names. The [`identified`] layer parses them once, and each route decides what is allowed.
 #[derive(Debug, Clone)]
 pub struct Asker {
     /// At least one tenant, sorted, each once.
@@ -61,7 +60,7 @@ pub struct Asker {
     auth_enabled: bool,
 }
 
-/// Has all routes of `router` know who asks.
+/// Adds a layer that attaches an `Asker` to every request.
 pub fn identified(router: Router, auth_enabled: bool) -> Router {
     router.layer(map_request(move |mut request: Request| {
         let asker = Asker::of(request.headers(), auth_enabled);
@@ -75,7 +74,7 @@ impl Asker {
         Asker { named: tenants_of(headers), auth_enabled }
     }
 
-    /// Who sent the request that has these extensions. Nobody, where the layer was left out.
+    /// Reads the asker from a request's extensions. Without the layer, the tenant counts as missing.
     pub fn found(extensions: &Extensions) -> Self {
         extensions.get().cloned().unwrap_or(Asker { named: Err(TenancyError::Missing), auth_enabled: true })
     }
@@ -99,7 +98,7 @@ impl Asker {
         only(self.tenants()?)
     }
 
-    /// The one tenant that the header names, also where requests need none.
+    /// The single tenant in the header, even if authentication is off.
     ///
     /// # Errors
     /// As [`Asker::tenant`].
@@ -116,7 +115,7 @@ fn only(mut tenants: Vec<TenantId>) -> Result<TenantId, TenancyError> {
     }
 }
 
-/// What the header says, if it is there and not empty.
+/// The header's value, unless it is missing or empty.
 ///
 /// # Errors
 /// [`TenancyError::Repeated`]
@@ -126,7 +125,7 @@ pub fn named(headers: &HeaderMap) -> Result<Option<Cow<'_, str>>, TenancyError> 
     if values.next().is_some() { Err(TenancyError::Repeated) } else { Ok(value.filter(|value| !value.is_empty())) }
 }
 
-/// Whom the header names. Text after a `:` is no part of an id.
+/// Parses the tenants in the header. Text after a `:` is not part of an id.
 fn tenants_of(headers: &HeaderMap) -> Result<Vec<TenantId>, TenancyError> {
     let header = named(headers)?.ok_or(TenancyError::Missing)?;
     let mut tenants = header.split('|').map(parse_one).collect::<Result<Vec<_>, _>>()?;

@@ -1,4 +1,4 @@
-//! Certificates with which processes listen and call each other.
+//! TLS for listeners and for calls between processes.
 
 mod connection;
 mod material;
@@ -26,10 +26,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tonic::Status;
 use tracing::{info, warn};
 
-/// How often the files are looked at.
+/// How often the files are reloaded.
 const RELOAD_PERIOD: Duration = Duration::from_secs(60);
 
-/// What the files of a section of the configuration say. New connections go by the files as they were at the last look.
+/// The certificates of one configuration section. New connections use the most recently loaded files.
 pub struct Tls {
     section: &'static str,
     files: TlsConfig,
@@ -61,7 +61,7 @@ impl Tls {
         Ok(Arc::new(Tls { section, files: files.clone(), disk, current }))
     }
 
-    /// Looks at the files from time to time for as long as `self` is used. Connections that are open stay.
+    /// Reloads the files periodically until `self` is dropped. Open connections are not affected.
     pub fn watch(self: &Arc<Self>, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) {
         let (weak, jobs) = (Arc::downgrade(self), Arc::clone(&spawner));
         let task = async move {
@@ -79,10 +79,10 @@ impl Tls {
         spawner.spawn("certificates", Box::pin(task));
     }
 
-    /// Reads the files again; whether they had changed. Blocks on the disk.
+    /// Rereads the files and returns whether they changed. Blocks on the disk.
     ///
     /// # Errors
-    /// As [`Tls::load`]; what was read before stays.
+    /// See [`Tls::load`]. The previous certificates stay in use.
     pub fn reload(&self) -> Result<bool, TlsError> {
         let material = Material::read(self.section, &self.files, &*self.disk)?;
         let has_changed = *self.current.read().material != material;
@@ -92,12 +92,12 @@ impl Tls {
         Ok(has_changed)
     }
 
-    /// `network`, whose connections to others are encrypted, and made only if the other side is who it has to be. It listens as before.
+    /// Wraps `network` so that outgoing connections use TLS and verify the peer. Listening is unchanged.
     pub fn over(self: &Arc<Self>, network: Arc<dyn Network>) -> Arc<dyn Network> {
         Arc::new(TlsNetwork { tls: Arc::clone(self), network })
     }
 
-    /// The server's side of `connection`. Whoever reads first has the handshake made. Without a certificate of our own it fails.
+    /// Wraps the server side of `connection`. The handshake runs on the first read, and fails if we have no certificate.
     pub(crate) fn accept(&self, connection: Box<dyn Connection>) -> (Box<dyn Connection>, ClientCertificate) {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.current.read().server));
         let (connection, certificate) = TlsConnection::new(acceptor.accept(connection));
@@ -124,7 +124,7 @@ impl Network for TlsNetwork {
     }
 }
 
-/// `routes` for those alone who have shown a certificate that the server trusts.
+/// Restricts `routes` to clients that presented a trusted certificate.
 pub(crate) fn demand_certificate(routes: Router) -> Router {
     routes.layer(from_fn(async |request: Request, next: Next| -> Response {
         let has_shown = request.extensions().get::<ClientCertificate>().is_some_and(ClientCertificate::is_shown);

@@ -1,7 +1,7 @@
-//! Traces of requests, sent to a receiver of OpenTelemetry.
+//! Exports request traces to an OpenTelemetry receiver.
 //!
-//! A span is for traces, an event is for the log: neither sees the other's. A trace begins with a request ([`traced`]), and only below such a request other spans are
-//! made. Where nobody takes traces, or this request is none of those that are traced, they cost next to nothing.
+//! Spans go only to traces, and events only to the log. A trace starts at a request ([`traced`]), and other spans are recorded only beneath
+//! one. Spans cost almost nothing if tracing is off or the request is not sampled.
 
 mod export;
 
@@ -34,25 +34,25 @@ use tracing_opentelemetry::OpenTelemetrySpanExt;
 use tracing_subscriber::filter::dynamic_filter_fn;
 use tracing_subscriber::{Layer, Registry, layer};
 
-/// Share of the requests that are traced where nobody says anything else.
+/// Default fraction of requests to trace.
 const SAMPLE_RATIO: f64 = 0.01;
-/// The span that all others of a request are below.
+/// Name of a request's root span.
 const REQUEST: &str = "request";
-/// What the paths of calls between members of a cluster begin with. They are part of their callers' traces, or of none.
+/// Path prefix of calls between cluster members. They are traced only if their caller is.
 const MEMBERS: &str = "/skald.";
-/// Longest header about a trace that is read. W3C asks for as much.
+/// Longest trace header that we read, as required by the W3C standard.
 const HEADER_BYTES_MAX: usize = 512;
-/// Longest time that a process which stops waits for the receiver.
+/// How long to wait for the receiver at shutdown.
 const FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// Sends spans as long as the process runs.
 pub(crate) struct Traces(SdkTracerProvider);
 
 impl Traces {
-    /// Sends to the receiver that the configuration or the environment names; none where there is none. To be called within a tokio runtime.
+    /// Starts exporting to the receiver set in the configuration or environment, if any. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// The environment asks for what is not possible.
+    /// When the exporter settings in the environment are invalid.
     pub(crate) fn start(config: &Config, service: &'static str, metrics: &Metrics) -> Result<Option<Self>, ExporterBuildError> {
         let Some(endpoint) = config.telemetry.traces_endpoint.clone().or_else(endpoint_of_environment) else { return Ok(None) };
         let tls = ClientTlsConfig::new().with_enabled_roots();
@@ -71,7 +71,7 @@ impl Traces {
         Traces(provider.build())
     }
 
-    /// What hands them the spans.
+    /// The layer that feeds spans to the exporter.
     pub(crate) fn spans(&self) -> AnyLayer {
         let layer = tracing_opentelemetry::layer().with_tracer(self.0.tracer("skald"));
         let layer = layer.with_location(false).with_threads(false).with_target(false).with_tracked_inactivity(false);
@@ -84,7 +84,7 @@ impl Traces {
         Box::new(layer.with_context_activation(false).with_filter(filter))
     }
 
-    /// Sends what waits, if the receiver takes it soon. Blocks.
+    /// Flushes pending spans, with a short timeout. Blocks.
     pub(crate) fn finish(&self) {
         if let Err(error) = self.0.shutdown_with_timeout(FLUSH_MAX) {
             debug!(error = chain(&error), "the last spans were not sent");
@@ -108,7 +108,7 @@ fn endpoint_of_environment() -> Option<String> {
     (!is_off).then(endpoint).flatten()
 }
 
-/// What all spans of this process have in common. What the environment says of it wins.
+/// Attributes shared by all spans of this process. Values from the environment take precedence.
 fn resource(config: &Config, service: &'static str) -> Resource {
     let instance = config.ring.instance_id.clone().or_else(|| host_name(&StdDisk));
     let resource = Resource::builder_empty()
@@ -118,7 +118,7 @@ fn resource(config: &Config, service: &'static str) -> Resource {
     resource.with_attributes(variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new("service.name", name))).build()
 }
 
-/// Traces the requests to `router`: those that their callers trace, and some of the others.
+/// Traces requests to `router`: those that the caller traces, and a sample of the rest.
 pub(crate) fn traced(router: Router) -> Router {
     router.layer(from_fn(trace))
 }
@@ -160,7 +160,7 @@ fn begin(request: &Request) -> Option<Span> {
     span.context().span().span_context().is_sampled().then_some(span)
 }
 
-/// What callers say of their trace. Longer texts than any that makes sense are not there.
+/// A request's trace headers. Overlong values are ignored.
 struct TraceHeaders<'a>(&'a HeaderMap);
 
 impl Extractor for TraceHeaders<'_> {
@@ -173,7 +173,7 @@ impl Extractor for TraceHeaders<'_> {
     }
 }
 
-/// Names the trace that this is part of, if it is part of one.
+/// The id of the current trace, if any.
 pub fn trace_id() -> Option<String> {
     let context = Span::current().context();
     let span = context.span();

@@ -12,31 +12,30 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Most bytes that are still read of a request that is answered already, and for how long.
+/// Size and time limits for draining a request that has already been answered.
 const DRAINED_BYTES_MAX: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A server's connection, which ends with an error when its client keeps it waiting for too long.
+/// A server-side connection that fails when its client stalls for too long.
 ///
-/// hyper answers a head of a request that is too large with a bare status and closes; here a text is put behind that. What a client is still sending
-/// when the connection closes is read and dropped for a while: else its end could meet those bytes and be a reset, which would take the answer away from
-/// the client.
+/// hyper answers an oversized request head with a bare status and closes; we add an explanation. On close we drain the client's remaining
+/// data for a while, because unread bytes could cause a reset that makes the client lose the response.
 pub(super) struct ClientConnection {
     connection: Box<dyn Connection>,
     lines: RequestLines,
     exchanges: Exchanges,
     patience: Patience,
-    /// What is waited for, behind how many exchanges.
+    /// The read timeout, keyed by the number of earlier exchanges and the expected input.
     reading: Option<((u64, Next), Wait)>,
     writing: Option<Wait>,
-    /// Whether a line has ended in what came since the last answer; the first line of a request has the URL.
+    /// Whether a line has ended since the last response, which means that the URL is complete.
     line_ended: bool,
     /// A refusal, and how much of it is written.
     refusal: Option<(Vec<u8>, usize)>,
     end: End,
 }
 
-/// How far a connection is closed.
+/// Progress of closing a connection.
 enum End {
     Open,
     /// Nothing is written any more. Bytes dropped so far, and when to stop dropping.
@@ -44,7 +43,7 @@ enum End {
 }
 
 impl ClientConnection {
-    /// What is said on `connection`, whose requests `exchanges` counts.
+    /// Wraps `connection`, whose requests `exchanges` tracks.
     pub fn new(connection: Box<dyn Connection>, exchanges: Exchanges, patience: Patience) -> Self {
         let lines = RequestLines::new(exchanges.clone());
         ClientConnection {
@@ -60,7 +59,7 @@ impl ClientConnection {
         }
     }
 
-    /// Whether the client, which sends nothing now, had to.
+    /// Ready once a silent client has exceeded its read or idle timeout.
     fn poll_silence(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let next = self.exchanges.next();
         let Some(before) = self.exchanges.idle_after(cx.waker()).filter(|_| next != Next::Other) else {
@@ -80,7 +79,7 @@ impl ClientConnection {
         Poll::Ready(())
     }
 
-    /// What became of writing, if the client did not take too long.
+    /// Applies the write timeout to the result of a write.
     fn in_time<T>(&mut self, written: Poll<io::Result<T>>, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
         if written.is_ready() || self.exchanges.next() == Next::Other {
             self.writing = None;
@@ -106,7 +105,7 @@ impl ClientConnection {
         Poll::Ready(Ok(()))
     }
 
-    /// Reads until the client ends, or has had its chance. Only one that may be in the midst of its request is waited for.
+    /// Discards input until EOF or the drain limits. Skipped unless the client may still be sending a request.
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let is_sending = self.refusal.is_some() || self.exchanges.next() == Next::Body;
         let End::Draining(dropped, deadline) = &mut self.end else { return Poll::Ready(()) };
@@ -142,7 +141,7 @@ impl AsyncWrite for ClientConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         if let Some(answer) = explain(bytes, self.line_ended) {
             self.refusal = Some((answer, 0));
-            // The caller's bytes are taken; the flush that follows writes the rest of ours.
+            // Report the caller's bytes as written. The following flush writes the rest of ours.
             return match self.poll_refusal(cx) {
                 Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
                 Poll::Ready(Ok(())) | Poll::Pending => Poll::Ready(Ok(bytes.len())),

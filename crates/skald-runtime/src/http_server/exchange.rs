@@ -1,4 +1,4 @@
-//! Requests and answers under way on a connection.
+//! Tracks the requests and responses in flight on a connection.
 
 use super::patience::{ClientStalled, Patience, Wait};
 use super::request_line::LongQuery;
@@ -12,7 +12,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-/// What is under way on one connection, for those who wait for its client. A cheap handle.
+/// The exchanges in flight on one connection, used to decide its timeouts. A cheap handle.
 #[derive(Clone, Default)]
 pub(super) struct Exchanges(Arc<Mutex<State>>);
 
@@ -22,11 +22,11 @@ struct State {
     open: u64,
     next: Next,
     long_query: Option<LongQuery>,
-    /// Who reads the connection: nothing else tells it that an exchange has ended.
+    /// Wakes the connection's reader, which would not otherwise notice that an exchange has ended.
     reader: Option<Waker>,
 }
 
-/// What the client of a connection sends next. Of HTTP/1 hyper says it: by the request that it hands over, and by the end of its body.
+/// What we expect from the client next. For HTTP/1 this follows hyper: it advances when hyper delivers a request or ends its body.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Next {
     /// A request, if it has another.
@@ -36,7 +36,7 @@ pub(super) enum Next {
     Head,
     /// The rest of a body.
     Body,
-    /// Nothing that is waited for: a body broke off, or did not come in time.
+    /// Nothing, because a body broke off or timed out.
     Nothing,
     /// Frames of HTTP/2.
     Frames,
@@ -47,10 +47,10 @@ pub(super) enum Next {
 /// An exchange, from the head of the request to the end of the answer.
 pub(super) struct Exchange(Exchanges);
 
-/// The body of a request, whose client may not stop in the midst of it.
+/// A request body with a stall timeout.
 pub(super) struct RequestBody {
     body: Incoming,
-    /// Who learns of its end, once.
+    /// Notified once when the body ends.
     unread: Option<Exchanges>,
     patience: Patience,
     waiting: Option<Wait>,
@@ -78,7 +78,7 @@ impl Exchanges {
         Exchange(self.clone())
     }
 
-    /// How many exchanges came before, when none is under way; else `waker` learns of its end.
+    /// The number of earlier exchanges, if none is in flight. Otherwise `waker` is woken when one ends.
     pub fn idle_after(&self, waker: &Waker) -> Option<u64> {
         let mut state = self.0.lock();
         state.reader = Some(waker.clone());
@@ -93,20 +93,21 @@ impl Exchanges {
         self.0.lock().next = next;
     }
 
-    /// Keeps what the URL of the next request could not hold.
+    /// Stores a query string that is too long for the next request's URL.
     pub fn keep_aside(&self, long_query: Option<LongQuery>) {
         self.0.lock().long_query = long_query;
     }
 }
 
 impl Exchange {
-    /// The body of the request that began it.
+    /// Wraps this exchange's request body.
     pub fn body(&self, body: Incoming, patience: &Patience) -> RequestBody {
         let unread = (self.0.next() == Next::Body).then(|| self.0.clone());
         RequestBody { body, unread, patience: patience.clone(), waiting: None }
     }
 
-    /// Goes on until the answer's body has ended. The connection ends with it too when the request was not read to its end: nobody knows where the next one would begin.
+    /// Keeps the exchange open until the response body ends. Also closes the connection if the request was not fully read, since the start
+    /// of the next one is unknown.
     pub fn answer(self, mut answer: Response<axum::body::Body>) -> Response<axum::body::Body> {
         match self.0.next() {
             _ if answer.status() == StatusCode::SWITCHING_PROTOCOLS => self.0.set_next(Next::Other),
@@ -132,7 +133,7 @@ impl Drop for Exchange {
 }
 
 impl RequestBody {
-    /// Nothing more comes of it, and this may come `next`.
+    /// Marks the body as finished and sets the input to expect `next`.
     fn end(&mut self, next: Next) {
         if let Some(exchanges) = self.unread.take() {
             exchanges.set_next(next);

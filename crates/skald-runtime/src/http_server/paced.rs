@@ -1,4 +1,4 @@
-//! Answers over HTTP/2, where a client can leave one unread and go on with others: the connection does not notice.
+//! Write timeouts for HTTP/2 responses. A client can leave one stream unread while using others, which the connection cannot detect.
 
 use super::patience::{ClientStalled, Patience};
 use axum::body::Body;
@@ -12,20 +12,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::sync::mpsc;
 
-/// Bytes of an answer that are handed over at a time. What is no larger is not waited for.
+/// Response bytes passed on at a time. Responses up to this size get no timeout.
 const PIECE_BYTES: usize = 64 << 10;
 
 type Piece = Result<Frame<Bytes>, axum::Error>;
 
-/// An answer that comes in pieces.
+/// A response body delivered in pieces.
 struct Pieces {
     pieces: mpsc::Receiver<Piece>,
-    /// Whether all of it came.
+    /// Whether the whole body was delivered.
     is_whole: Arc<AtomicBool>,
     size: SizeHint,
 }
 
-/// `body`, dropped with all that it holds when its client takes nothing of it for too long; then its stream is reset.
+/// Wraps `body` so that it is dropped, and its stream reset, if the client stops reading for too long.
 pub(super) fn paced(body: Body, patience: &Patience, spawner: &dyn Spawner) -> Body {
     let size = body.size_hint();
     if size.upper().is_some_and(|most| most <= PIECE_BYTES as u64) {
@@ -43,7 +43,7 @@ pub(super) fn paced(body: Body, patience: &Patience, spawner: &dyn Spawner) -> B
     Body::new(Pieces { pieces, is_whole, size })
 }
 
-/// Sends `body` to its end; false when the client is gone or takes nothing.
+/// Sends all of `body`. Returns `false` if the client disconnects or stalls.
 async fn hand_over(mut body: Body, sender: &mpsc::Sender<Piece>, patience: &Patience) -> bool {
     loop {
         let frame = match select(pin!(body.frame()), pin!(sender.closed())).await {

@@ -6,25 +6,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How many connections a server has, and how long their clients may do nothing. A time of 0 is no limit.
+/// A server's connection limit and timeouts. A timeout of 0 means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConnectionLimits {
-    /// Most connections at a time; later ones wait to be accepted.
+    /// Maximum concurrent connections. Further ones wait to be accepted.
     pub connections_max: usize,
-    /// Longest that the head of a request may take to come, and that its body may make no progress.
+    /// Timeout for receiving a request head, and for a stalled request body.
     pub read_timeout: Duration,
-    /// Longest that a client may take nothing of its answer.
+    /// How long a client may go without reading any of its response.
     pub write_timeout: Duration,
-    /// Longest that a connection may be open between requests.
+    /// How long a connection may be idle between requests.
     pub idle_timeout: Duration,
-    /// Silence after which a client of HTTP/2 is asked whether it is still there.
+    /// Idle time before an HTTP/2 keepalive ping.
     pub keepalive_time: Duration,
-    /// How long it may take to say so.
+    /// Timeout for the reply to a ping.
     pub keepalive_timeout: Duration,
 }
 
 impl From<usize> for ConnectionLimits {
-    /// So many connections, with the usual times.
+    /// Uses the default timeouts.
     fn from(connections_max: usize) -> Self {
         ConnectionLimits {
             connections_max,
@@ -37,18 +37,18 @@ impl From<usize> for ConnectionLimits {
     }
 }
 
-/// How long a client that does nothing is waited for once the server stops.
+/// Grace period for stalled clients during shutdown.
 const LAST_CHANCE: Duration = Duration::from_secs(2);
 
-/// A client did nothing for too long in the midst of its request.
+/// A client stalled in the middle of its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the client stopped sending its request")]
 pub struct ClientStalled;
 
-/// A wait for a client. Once it is over, so is the patience.
+/// A timer that completes when a client has timed out.
 pub(super) type Wait = BoxFuture<'static, ()>;
 
-/// Ends waits for clients.
+/// Creates client timeouts.
 #[derive(Clone)]
 pub(super) struct Patience {
     pub limits: ConnectionLimits,
@@ -57,12 +57,12 @@ pub(super) struct Patience {
 }
 
 impl Patience {
-    /// Over after `limit`, or soon after the server began to stop.
+    /// Completes after `limit`, or shortly after shutdown begins.
     pub fn wait(&self, limit: Duration) -> Wait {
         let (clock, mut phase) = (Arc::clone(&self.clock), self.phase.clone());
         Box::pin(async move {
             let stopping = async {
-                // An error is the end of the server itself.
+                // An error means that the server is gone.
                 let _ = phase.wait_for(|phase| *phase != Phase::Serving).await;
                 clock.sleep(LAST_CHANCE).await;
             };

@@ -1,18 +1,18 @@
-//! Words for requests that are refused before any route sees them.
+//! Error messages for requests that are refused before routing.
 
 use super::HEAD_BYTES_MAX;
 use super::request_line::{PATH_BYTES_MAX, URL_BYTES_MAX};
 
-/// How hyper begins its answer to a head that is too large, behind the status line; it has no body and is the connection's last.
+/// The headers after the status line in hyper's response to an oversized head. That response has no body and closes the connection.
 const BARE: &str = "connection: close\r\ncontent-length: 0\r\n";
 const TOO_LONG: &str = "HTTP/1.1 414 URI Too Long\r\n";
 const TOO_LARGE: &str = "HTTP/1.1 431 Request Header Fields Too Large\r\n";
 
-/// hyper's bare refusal with a text behind it, if `bytes` are one; `line_ended` tells whether the first line of the request did.
+/// If `bytes` are hyper's bare refusal, returns it with an explanation. `line_ended` is whether the request line was complete.
 pub(super) fn explain(bytes: &[u8], line_ended: bool) -> Option<Vec<u8>> {
     let text = std::str::from_utf8(bytes).ok().filter(|text| text.len() < 1024 && text.ends_with("\r\n\r\n"))?;
     let rest = text.strip_prefix(TOO_LONG).or_else(|| text.strip_prefix(TOO_LARGE))?.strip_prefix(BARE)?;
-    // A head that is too large before its first line ends is a URL.
+    // If the head overflowed within its first line, the URL is too long.
     let (status, why) = if text.starts_with(TOO_LONG) || !line_ended {
         (
             TOO_LONG,

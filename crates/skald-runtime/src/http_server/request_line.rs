@@ -1,9 +1,11 @@
-//! URLs that Loki takes and hyper does not: with quotes and angle brackets as they were typed, and longer than a parsed URL can be.
+//! Accepts URLs that Loki allows and hyper rejects: those with unencoded quotes or angle brackets, and very long ones.
 //!
-//! The first line of an HTTP/1 request is looked at before hyper reads it. Such letters are encoded there, and a long query is kept aside, where [`query_of`] finds it.
+//! We rewrite the request line of an HTTP/1 request before hyper reads it. Such characters are percent-encoded, and a long query string is
+//! set aside for [`query_of`].
 //!
-//! Where a request ends is for hyper alone to say ([`Next`]). While it reads a body, bytes pass as they are; a line is changed only where hyper begins a request or is within
-//! a head, and keeps its end. So no change can make a part of a body into a request. A client that sends its next request before the last one was answered has to encode its URLs.
+//! Only hyper decides where a request ends ([`Next`]). Body bytes pass through unchanged. A line is rewritten only when hyper is at the
+//! start of a request or within a head, and keeps its line ending, so a rewrite can never turn body bytes into a request. Clients that
+//! pipeline requests must encode their URLs.
 
 use super::exchange::{Exchanges, Next};
 use bytes::BytesMut;
@@ -22,27 +24,27 @@ use tokio::io::ReadBuf;
 pub(super) const URL_BYTES_MAX: usize = 512 << 10;
 /// Longest URL that can be parsed, which the path must fit into.
 pub(super) const PATH_BYTES_MAX: usize = 65_534;
-/// Longest line that is waited for; more than a method, a URL and a version take.
+/// Longest request line that we buffer; enough for method, URL and version.
 const LINE_BYTES_MAX: usize = URL_BYTES_MAX + 64;
-/// Bytes read at a time while a line is looked for.
+/// Read size while searching for the end of a line.
 const READ_BYTES: usize = 16 << 10;
-/// What clients of HTTP/2 send first.
+/// The HTTP/2 connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// What stands in a URL for a query that is kept aside.
+/// Placeholder for a query string that was set aside.
 const ASIDE: &str = "long-query";
 
-/// The query of a request whose URL could not hold it.
+/// A query string too long for its request's URL.
 #[derive(Clone)]
 pub(super) struct LongQuery(Arc<str>);
 
-/// The query in the URL of a request, which `uri` lacks when it is long.
+/// A request's query string, including a long one that `uri` lacks.
 pub fn query_of(head: &Parts) -> Option<&str> {
     let long = head.extensions.get::<LongQuery>();
     long.map_or_else(|| head.uri.query(), |LongQuery(query)| Some(query))
 }
 
 impl LongQuery {
-    /// Gives a request its query back.
+    /// Reattaches the query string to its request.
     pub fn restore<B>(self, request: &mut http::Request<B>) {
         if request.uri().query() == Some(ASIDE) {
             request.extensions_mut().insert(self);
@@ -50,21 +52,20 @@ impl LongQuery {
     }
 }
 
-/// What came over a connection and hyper has not read yet.
+/// Buffers received bytes that hyper has not read yet.
 pub(super) struct RequestLines {
     exchanges: Exchanges,
     held: BytesMut,
-    /// Whether hyper may read what is held.
+    /// Whether hyper may read `held`.
     is_free: bool,
 }
 
 impl RequestLines {
-    /// Those of the requests that `exchanges` counts.
     pub fn new(exchanges: Exchanges) -> Self {
         RequestLines { exchanges, held: BytesMut::new(), is_free: false }
     }
 
-    /// Reads from `connection` what hyper may see.
+    /// Reads from `connection`, rewriting request lines for hyper.
     pub fn poll_read(&mut self, connection: &mut dyn Connection, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         while !self.is_free {
             if self.held.is_empty() && self.exchanges.next() != Next::Request {
@@ -87,9 +88,9 @@ impl RequestLines {
         Poll::Ready(Ok(()))
     }
 
-    /// Adds bytes to the beginning of a request; none are its end.
+    /// Buffers more of a request's first bytes. Empty `bytes` means EOF.
     fn take(&mut self, bytes: &[u8]) {
-        // Line ends may have been taken for those of the preface.
+        // Search some earlier bytes again: their line endings may have looked like part of the preface.
         let searched = self.held.len().saturating_sub(PREFACE.len());
         self.held.extend_from_slice(bytes);
         self.exchanges.set_next(Next::Head);
@@ -102,13 +103,13 @@ impl RequestLines {
             self.change(searched + end);
             self.is_free = true;
         } else if self.held.len() > LINE_BYTES_MAX || !self.held[0].is_ascii_alphabetic() {
-            // That is for hyper to refuse.
+            // Let hyper reject it.
             self.is_free = true;
         }
         self.is_free |= bytes.is_empty();
     }
 
-    /// Makes the line that ends at `end` one that hyper takes.
+    /// Rewrites the line that ends at `end` so that hyper accepts it.
     fn change(&mut self, end: usize) {
         let Some((line, long_query)) = accepted(&self.held[..end]) else { return };
         let rest = self.held.split_off(end);
@@ -118,10 +119,10 @@ impl RequestLines {
     }
 }
 
-/// What a URL cannot hold as it is.
+/// Characters that must be percent-encoded.
 const ENCODED: &AsciiSet = &AsciiSet::EMPTY.add(b'"').add(b'#').add(b'<').add(b'>').add(b'`');
 
-/// A request line as hyper takes it, if that is another, and the query that it cannot hold.
+/// Returns the rewritten request line and any query string set aside, or `None` to leave the line unchanged.
 fn accepted(line: &[u8]) -> Option<(Vec<u8>, Option<LongQuery>)> {
     let mut words = line.splitn(3, |byte| *byte == b' ');
     let (method, typed, version) = (words.next()?, words.next()?, words.next()?);

@@ -133,7 +133,7 @@ impl Listener for Narrow {
     }
 }
 
-/// Sends a request over a connection without room, so that the answer is made while the client is still sending.
+/// Sends a request through a tiny buffer, so that the server responds while the client is still sending.
 async fn send_slowly(request: &[u8]) -> String {
     let (mut client, server) = tokio::io::duplex(512);
     let network = Narrow(parking_lot::Mutex::new(Some(server)));

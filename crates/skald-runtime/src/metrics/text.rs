@@ -1,4 +1,4 @@
-//! Metrics in the form that whoever scrapes them reads: OpenMetrics, or Prometheus' older text format.
+//! Serves metrics as OpenMetrics or in the older Prometheus text format.
 
 use axum::response::{IntoResponse, Response};
 use http::header::{ACCEPT, CONTENT_TYPE};
@@ -8,7 +8,7 @@ use std::fmt::Write;
 const OPEN_METRICS: HeaderValue = HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
-/// Answers with metrics, given as OpenMetrics text, in the form that the headers of a request prefer.
+/// Responds with `open_metrics`, converted to the format that the request prefers.
 pub fn metrics_response(headers: &HeaderMap, open_metrics: String) -> Response {
     if wants_prometheus_text(headers) {
         ([(CONTENT_TYPE, PROMETHEUS_TEXT)], prometheus_text(&open_metrics)).into_response()
@@ -17,7 +17,7 @@ pub fn metrics_response(headers: &HeaderMap, open_metrics: String) -> Response {
     }
 }
 
-/// Whether plain text is asked for, and OpenMetrics is not or less. Who takes anything gets OpenMetrics.
+/// Whether `Accept` prefers plain text to OpenMetrics. Clients that accept anything get OpenMetrics.
 fn wants_prometheus_text(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(','));
     let (mut plain, mut open) = (0.0, 0.0);
@@ -42,7 +42,7 @@ fn prometheus_text(open_metrics: &str) -> String {
         if let Some(described) = line.strip_prefix("# HELP ") {
             help = described.split_once(' ');
         } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|described| described.split_once(' ')) {
-            // Here a family has the name of its samples.
+            // In this format a family has the same name as its samples.
             let (suffix, kind) = match kind {
                 "counter" => ("_total", "counter"),
                 "info" => ("_info", "gauge"),

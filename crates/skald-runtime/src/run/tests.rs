@@ -15,7 +15,7 @@ impl Events {
         self.0.lock().push(event);
     }
 
-    /// A part that is stopped without ado.
+    /// Registers a component that stops immediately.
     fn part(&self, runtime: &Runtime, name: &'static str) {
         let events = self.clone();
         runtime.on_stop(name, async move { events.add(name) });

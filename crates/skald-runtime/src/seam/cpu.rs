@@ -7,10 +7,10 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tracing::error;
 
-/// A fixed number of threads that take jobs from one queue. A panic ends only the job that it was in. The threads end, after what is queued, once the
-/// pool is dropped.
+/// A fixed-size thread pool with one queue. A panic affects only its own job. Once the pool is dropped, the threads finish the queue and
+/// exit.
 pub struct CrossbeamPool {
-    // Those who submit bound how many jobs of theirs are queued, so the queue has no bound of its own that could block an asynchronous caller.
+    // Unbounded, so that it never blocks an async caller. Callers limit their own queued jobs.
     jobs: Sender<Job>,
     queued: Gauge,
     threads: usize,
@@ -20,15 +20,15 @@ impl CrossbeamPool {
     /// Starts `threads` threads.
     ///
     /// # Errors
-    /// The system gives no threads.
+    /// When threads cannot be spawned.
     pub fn new(threads: usize, metrics: &Metrics) -> io::Result<Self> {
         Self::named("cpu", threads, metrics)
     }
 
-    /// The same for a further pool: names of its threads and metrics begin with `name`.
+    /// Like `new`, with `name` as the prefix of thread and metric names.
     ///
     /// # Errors
-    /// The system gives no threads.
+    /// When threads cannot be spawned.
     pub fn named(name: &str, threads: usize, metrics: &Metrics) -> io::Result<Self> {
         let threads = threads.max(1);
         let (queued, panics) = (Gauge::default(), Counter::default());
@@ -58,7 +58,7 @@ fn work(inbox: &Receiver<Job>, queued: &Gauge, panics: &Counter) {
 impl CpuPool for CrossbeamPool {
     fn submit(&self, job: Job) {
         self.queued.inc();
-        // Fails only without threads, and they live as long as the pool; then the job is dropped, which its owner sees.
+        // The threads outlive the pool, so this should not fail. If it does, the owner sees its job dropped.
         let _ = self.jobs.send(job);
     }
 

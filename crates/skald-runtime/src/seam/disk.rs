@@ -6,14 +6,14 @@ use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Files of the machine.
+/// The real file system.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StdDisk;
 
-/// ext2 to ext4, XFS, btrfs: others may leave some of it to a server.
+/// ext2 to ext4, XFS and btrfs. Other file systems may leave part of a full sync to a remote server.
 const SYNCED_WHOLE: [u64; 3] = [0xEF53, 0x5846_5342, 0x9123_683E];
 
-/// Whether the system says that a sync of a whole file system failed: Linux does since 5.8.
+/// Whether the kernel reports errors from syncing a whole file system. Linux does since 5.8.
 fn reports_failed_syncs() -> bool {
     let system = rustix::system::uname();
     let mut version = system.release().to_str().unwrap_or_default().split('.').map_while(|part| part.parse::<u32>().ok());
@@ -22,7 +22,7 @@ fn reports_failed_syncs() -> bool {
 
 struct StdFile(File);
 
-/// Unlocks by being dropped: the lock ends with the file.
+/// Dropping this closes the file, which releases the lock.
 struct Lock {
     _file: File,
 }
@@ -45,7 +45,7 @@ impl Disk for StdDisk {
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let file = File::open(path)?;
-        // The system opens a folder as it opens a file, and refuses only to read it.
+        // The OS lets us open a directory and fails only on read.
         if file.metadata()?.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());
         }
@@ -92,7 +92,7 @@ impl Disk for StdDisk {
             };
             let name = entry.file_name().to_string_lossy().into_owned();
             let is_dir = metadata.is_dir();
-            // A file system without such times has files that are as old as can be.
+            // Use the epoch if the file system has no modification times.
             let modified = metadata.modified().map_or(Timestamp(0), timestamp);
             found.push(DirEntry { name, is_dir, len: if is_dir { 0 } else { metadata.len() }, modified });
         }
@@ -122,7 +122,7 @@ impl DiskFile for StdFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        // Data and the length, which is all of the metadata that reading needs.
+        // Syncs the data and the length, the only metadata that reads need.
         self.0.sync_data()
     }
 
@@ -139,7 +139,7 @@ impl DiskFile for StdFile {
         use rustix::io::{ReadWriteFlags, preadv2};
         let wanted = buf.len();
         let read = preadv2(&self.0, &mut [io::IoSliceMut::new(buf)], offset, ReadWriteFlags::NOWAIT);
-        // File systems that cannot tell refuse the flag.
+        // File systems that do not support the flag return an error.
         read.is_ok_and(|read| read == wanted)
     }
 }
@@ -166,7 +166,7 @@ mod tests {
         assert_eq!(&bytes, b"etw");
         assert_eq!(file.read_exact_at(4, &mut bytes).expect_err("it ends before").kind(), io::ErrorKind::UnexpectedEof);
         assert_eq!(disk.read(&path.join("f")).expect("it is there"), b"onetwo");
-        // Whether the system has it in memory is the system's affair.
+        // The OS decides whether the data is cached, so allow both outcomes.
         let mut bytes = [0; 3];
         assert!(!file.read_from_memory(2, &mut bytes) || &bytes == b"etw");
         assert!(!file.read_from_memory(4, &mut bytes), "it ends before");

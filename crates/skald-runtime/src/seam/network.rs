@@ -5,17 +5,17 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// TCP sockets of the machine.
+/// Real TCP sockets.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TokioNetwork;
 
 struct TcpListener(tokio::net::TcpListener);
 
-/// Silence after which the system asks whether a client is still there, how often, and how many times without an answer end the connection.
+/// TCP keepalive: idle time, probe interval, and unanswered probes before the connection is closed.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEPALIVE_RETRIES: u32 = 6;
-/// Most bytes that the system takes before the network does. Without it a slow client seems to take nothing for a long time, and then megabytes.
+/// Limit on unsent bytes in the kernel. Without it, a slow client appears to read nothing for a long time and then megabytes at once.
 #[cfg(target_os = "linux")]
 const UNSENT_BYTES_MAX: u32 = 256 << 10;
 
@@ -48,11 +48,11 @@ impl Listener for TcpListener {
     }
 }
 
-/// Has the system tell of a client that is gone without a word, and of one that reads slowly.
+/// Sets socket options for detecting dead and slow clients.
 fn notice_clients(stream: &tokio::net::TcpStream) {
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_TIME).with_interval(KEEPALIVE_INTERVAL).with_retries(KEEPALIVE_RETRIES);
-    // A connection that these options cannot be set for is served all the same.
+    // Best effort: the connection is served either way.
     let _ = socket.set_tcp_keepalive(&keepalive);
     #[cfg(target_os = "linux")]
     let _ = socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX);

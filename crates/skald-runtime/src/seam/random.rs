@@ -5,7 +5,7 @@ use std::io;
 /// Bytes taken from the system at a time.
 const POOL_LEN: usize = 512;
 
-/// Randomness of the operating system, taken some hundred bytes at a time.
+/// The OS random source, buffered a few hundred bytes at a time.
 pub struct OsRandom(Mutex<Pool>);
 
 struct Pool {
@@ -14,10 +14,10 @@ struct Pool {
 }
 
 impl OsRandom {
-    /// Takes the first bytes.
+    /// Fills the buffer.
     ///
     /// # Errors
-    /// The system gives none.
+    /// When the OS random source is unavailable.
     pub fn new() -> io::Result<Self> {
         let mut pool = Pool { bytes: [0; POOL_LEN], used: 0 };
         pool.fill()?;

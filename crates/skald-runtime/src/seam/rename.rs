@@ -2,8 +2,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-/// Renames a file unless `to` is there. Some file systems can do that by a flag of the rename (FAT, exFAT), some by a second name for the file (NFS), most
-/// by both.
+/// Renames a file unless `to` exists. Some file systems support this only through a rename flag (FAT, exFAT), some only through a hard link
+/// (NFS), and most through both.
 #[allow(clippy::disallowed_methods, reason = "this is the real disk")]
 pub(super) fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
     let Err(linked) = fs::hard_link(from, to) else { return fs::remove_file(from) };
@@ -19,7 +19,7 @@ pub(super) fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
     })
 }
 
-/// Linux says that a file system without links does not permit them.
+/// Linux reports missing hard link support as a permission error.
 fn lacks_links(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput)
 }

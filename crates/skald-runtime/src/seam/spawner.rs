@@ -7,14 +7,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use tokio::runtime::Handle;
 use tracing::error;
 
-/// Tasks and blocking jobs on the tokio runtime, whose number of blocking threads is bounded; a panic ends only the task that it was in.
+/// Spawns tasks and blocking jobs on the tokio runtime, whose blocking pool is bounded. A panic affects only its own task.
 pub struct TokioSpawner {
     handle: Handle,
     panics: Counter,
 }
 
 impl TokioSpawner {
-    /// A spawner onto the tokio runtime in which this is called.
+    /// A spawner for the current tokio runtime.
     pub fn new(metrics: &Metrics) -> Self {
         let panics = Counter::default();
         metrics.register(|registry| registry.register("task_panics", "Background tasks and jobs that ended in a panic", panics.clone()));
@@ -48,14 +48,14 @@ impl Spawner for TokioSpawner {
     }
 
     fn spawn_thread(&self, name: &'static str, job: Job) {
-        // Within the runtime, so that the job may wait for futures by the current handle.
+        // Enter the runtime, so that the job can block on futures through the current handle.
         let (handle, job) = (self.handle.clone(), self.guarded(name, job));
         let started = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
             let _within = handle.enter();
             job();
         });
         if let Err(error) = started {
-            // The job is dropped, and with it what its owner waits on.
+            // The job is dropped, which wakes its waiting owner.
             error!(thread = name, %error, "thread not started");
         }
     }
@@ -78,7 +78,7 @@ mod tests {
         spawner
             .spawn_thread("own", Box::new(move || tell.send(std::thread::current().name().map(str::to_owned)).expect("it is waited for")));
         assert_eq!(told.await.expect("the thread ran").as_deref(), Some("own"));
-        // A panic is counted just after what waited for it has learnt of it.
+        // A panic is counted just after its waiter is woken.
         while !metrics.encode().contains("skald_task_panics_total 2") {
             tokio::task::yield_now().await;
         }

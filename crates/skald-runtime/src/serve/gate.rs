@@ -22,11 +22,11 @@ use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::HealthService;
 use tower::ServiceExt;
 
-/// When a client of a process that is not ready may ask again.
+/// Retry delay given to clients while the process is not ready.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// The ports of a process whose parts are not all there yet. The common routes and the health service answer; every other request gets 503, or `UNAVAILABLE`, with the reason why the
-/// process is not ready, until [`Gate::open`].
+/// The listeners of a process that is still starting. Until [`Gate::open`], only the common routes and the health service work. Other
+/// requests get 503 or `UNAVAILABLE` with the reason.
 pub struct Gate {
     runtime: Runtime,
     requests: RequestMetrics,
@@ -40,13 +40,13 @@ pub struct Gate {
 type Servers = Arc<Mutex<Option<(HttpServer, HttpServer)>>>;
 
 impl Runtime {
-    /// Listens on both ports: the common routes on the one, the standard health service, which follows readiness, on the other.
+    /// Serves the common routes on the HTTP port, and the standard health service, which follows readiness, on the gRPC port.
     ///
     /// Both servers stop, by [`Runtime::on_stop`], before everything that was registered before [`Gate::open`], within half of
     /// `server.graceful_shutdown_timeout`.
     ///
     /// # Errors
-    /// A port cannot be listened on; then neither is. Or a file of `server.grpc_tls` is wrong.
+    /// When a `server.grpc_tls` file is invalid, or a port cannot be bound, in which case neither stays open.
     pub async fn listen(&self) -> Result<Gate, ServeError> {
         let (config, seams) = (&self.0.config.server, &self.0.seams);
         let requests = RequestMetrics::new(self.metrics(), Arc::clone(&seams.clock));
@@ -73,7 +73,7 @@ impl Runtime {
         *closed.axum_router_mut() = std::mem::take(closed.axum_router_mut()).fallback_service(closed_grpc(self.clone()));
         let grpc = Arc::new(RwLock::new(grpc_router(closed, &health, &requests)));
         let http_server = start(self.0.config.http_address(), dispatch(http.clone()), "http", limits, None).await?;
-        // Clients of gRPC keep their connections for the next call, however late.
+        // gRPC clients keep idle connections open indefinitely.
         let limits = ConnectionLimits { idle_timeout: Duration::ZERO, ..limits };
         let started = start(self.0.config.grpc_address(), dispatch(grpc.clone()), "grpc", limits, tls).await;
         let grpc_server = match started {
@@ -98,14 +98,14 @@ impl Gate {
         self.serving
     }
 
-    /// Answers `http` and `grpc` from now on.
+    /// Starts serving `http` and `grpc`.
     pub fn open(self, http: Router, mut grpc: tonic::service::Routes) -> Serving {
         let auth_enabled = self.runtime.0.config.auth_enabled;
         *grpc.axum_router_mut() = identified(traced(std::mem::take(grpc.axum_router_mut())), auth_enabled);
         let routes = traced(http).merge(common_routes(self.runtime.0.common.clone())).fallback_service(no_rules().fallback(not_found));
         *self.http.write() = self.requests.wrap(identified(routes, auth_enabled));
         *self.grpc.write() = grpc_router(grpc, &self.health, &self.requests);
-        // Once more, so that they stop before the parts that were made meanwhile.
+        // Register the hook again, so that the servers stop before the components created since.
         self.stop_with_the_process();
         self.serving
     }
@@ -125,7 +125,7 @@ fn grpc_router(grpc: tonic::service::Routes, health: &HealthServer<HealthService
     requests.wrap(grpc.add_service(health.clone()).into_axum_router().layer(from_fn(only_grpc)))
 }
 
-/// Hands every request to the routes that are in force when it comes.
+/// Dispatches each request to the current router.
 fn dispatch(routes: Arc<RwLock<Router>>) -> Router {
     let answer = move |request: Request| {
         let routes = routes.read().clone();
@@ -137,7 +137,7 @@ fn dispatch(routes: Arc<RwLock<Router>>) -> Router {
     Router::new().fallback(answer)
 }
 
-/// Says why the process is not ready.
+/// Responds with the reason why the process is not ready.
 fn closed(runtime: Runtime) -> MethodRouter {
     any(async move || {
         let (why, after) = (why_not_ready(&runtime), RETRY_PAUSE.as_secs().to_string());
@@ -145,7 +145,7 @@ fn closed(runtime: Runtime) -> MethodRouter {
     })
 }
 
-/// The same to callers of gRPC.
+/// Like `closed`, for gRPC.
 fn closed_grpc(runtime: Runtime) -> MethodRouter {
     any(async move || retry_later(Code::Unavailable, why_not_ready(&runtime), RETRY_PAUSE).into_http::<axum::body::Body>())
 }

@@ -4,14 +4,14 @@ use axum::Router;
 use skald_model::seam::{Network, Seams};
 use std::sync::Arc;
 
-/// Where the configuration names the files.
+/// The configuration section that names the files.
 const SECTION: &str = "server.grpc_tls";
 
 impl Runtime {
-    /// The seams by which other processes of the cluster are called: with `server.grpc_tls` their network encrypts. The first call may block on the disk.
+    /// Seams for calling other cluster processes, over TLS if `server.grpc_tls` is set. The first call may block on the disk.
     ///
     /// # Errors
-    /// A file of `server.grpc_tls` is wrong.
+    /// When a `server.grpc_tls` file is invalid.
     pub fn member_seams(&self) -> Result<Seams, TlsError> {
         let seams = self.seams().clone();
         let network = Arc::clone(&seams.network);
@@ -19,12 +19,12 @@ impl Runtime {
         Ok(Seams { network, ..seams })
     }
 
-    /// `routes` of the gRPC port for other processes of the cluster alone, if `server.grpc_tls` says by what certificates they are known.
+    /// Restricts gRPC `routes` to cluster members by client certificate, if `server.grpc_tls` has a CA file.
     pub fn members_only(&self, routes: Router) -> Router {
         if self.config().server.grpc_tls.ca_file.is_some() { demand_certificate(routes) } else { routes }
     }
 
-    /// What the gRPC port is encrypted with, if it is.
+    /// The TLS configuration of the gRPC port, if any.
     pub(super) fn grpc_tls(&self) -> Result<Option<Arc<Tls>>, TlsError> {
         if let Some(known) = self.0.grpc_tls.get() {
             return Ok(known.clone());

@@ -69,7 +69,7 @@ async fn what_is_not_served_says_so() {
     assert!(answer.starts_with("HTTP/1.1 415") && answer.contains("gRPC"), "{answer}");
 }
 
-/// The real network, of which `open` counts the listeners.
+/// The real network, with `open` counting its listeners.
 struct Counted {
     open: Arc<()>,
 }

@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::Accept;
 use tokio_rustls::server::TlsStream;
 
-/// Whether the client of a connection has shown a certificate, which the server trusts then. Handlers find it among the extensions of a request.
+/// Whether the client presented a trusted certificate. Available in the request extensions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ClientCertificate(Arc<AtomicBool>);
 
@@ -19,7 +19,7 @@ impl ClientCertificate {
     }
 }
 
-/// A client's encrypted connection. The handshake is made by whoever reads or writes first, so that it counts as the first that the client has to send.
+/// A client's TLS connection. The handshake runs on the first read or write, so it falls under the timeout for the first request.
 pub(crate) struct TlsConnection {
     state: State,
     certificate: ClientCertificate,

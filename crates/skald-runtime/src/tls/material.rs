@@ -17,12 +17,10 @@ pub struct TlsError {
     pub key: String,
     /// The file that it names.
     pub file: PathBuf,
-    /// What is wrong with it.
     pub why: String,
 }
 
 impl TlsError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
@@ -51,7 +49,7 @@ impl Material {
         Ok(Material { ca: read("ca_file", &files.ca_file)?, own })
     }
 
-    /// How others are called.
+    /// The configuration for outgoing connections.
     pub fn client(&self) -> Result<ClientConfig, TlsError> {
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("the provider knows the default versions").with_root_certificates(self.roots()?);
@@ -66,7 +64,7 @@ impl Material {
         Ok(config)
     }
 
-    /// How others are answered. Where an authority is named clients may show a certificate too, and need not.
+    /// The configuration for incoming connections. With a CA configured, client certificates are verified but optional.
     pub fn server(&self) -> Result<ServerConfig, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("the provider knows the default versions");
@@ -88,7 +86,7 @@ impl Material {
         Ok(config)
     }
 
-    /// The authorities that are configured, else those of the system.
+    /// The configured CAs, or else the system's.
     fn roots(&self) -> Result<RootCertStore, TlsError> {
         let mut roots = RootCertStore::empty();
         match &self.ca {

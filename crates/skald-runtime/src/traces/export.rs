@@ -1,4 +1,4 @@
-//! Spans on their way to the receiver: in a queue of bounded length, then in batches. What finds no room there, or no receiver, is lost, and counted.
+//! Exports spans in batches through a bounded queue. Spans are dropped and counted if the queue is full or the receiver is unreachable.
 
 use crate::{Metrics, chain};
 use opentelemetry::Context;
@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Spans that wait at most.
+/// Maximum queued spans.
 const WAITING_MAX: usize = 4096;
 
-/// What becomes of spans. A cheap handle.
+/// Counts queued, sent and lost spans. A cheap handle.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Fate {
     waiting: Arc<AtomicUsize>,
-    /// Whether the receiver did not take the last batch.
+    /// Whether the last export failed.
     is_away: Arc<AtomicBool>,
     sent: Counter,
     lost: Counter,
@@ -34,7 +34,7 @@ impl Fate {
         fate
     }
 
-    /// What takes spans for `exporter`.
+    /// The span processor that feeds `exporter`.
     pub(super) fn queue(&self, exporter: impl SpanExporter + 'static) -> impl SpanProcessor + 'static {
         let config = BatchConfigBuilder::default().with_max_queue_size(WAITING_MAX).build();
         let exporter = Counted { exporter, fate: self.clone() };
@@ -61,7 +61,7 @@ impl Fate {
     }
 }
 
-/// The queue of the library, with the losses of a full one counted.
+/// Wraps the SDK's queue to count spans dropped when it is full.
 #[derive(Debug)]
 struct Queue {
     batches: BatchSpanProcessor,

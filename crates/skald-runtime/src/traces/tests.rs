@@ -25,7 +25,7 @@ impl SpanExporter for Kept {
     }
 }
 
-/// Traces that share of the requests on this thread, beside a log in which errors alone are written.
+/// Traces `ratio` of the requests on this thread, and logs only errors.
 fn tracing_to(exporter: impl SpanExporter + 'static, ratio: f64, metrics: &Metrics) -> (Traces, DefaultGuard) {
     let mut config = Config::default();
     config.telemetry.traces_sample_ratio = Some(ratio);
@@ -96,7 +96,7 @@ async fn headers_that_make_no_sense_are_none() {
     ] {
         assert_eq!(spans_of(0.0, "/a/b", &[("traceparent", wrong)]).await, [], "{}", wrong.len());
     }
-    // A state that is too long costs itself alone.
+    // An overlong `tracestate` is dropped without affecting the trace.
     let state = format!("a={}", "b".repeat(100_000));
     let kept = Kept::default();
     let (traces, within) = tracing_to(kept.clone(), 0.0, &Metrics::new("test"));
@@ -120,7 +120,7 @@ async fn spans_say_what_the_answer_was_and_nothing_of_messages() {
     assert!(spans[1].attributes.contains(&KeyValue::new("http.response.status_code", 500)), "{:?}", spans[1].attributes);
 }
 
-/// A receiver that refuses everything, once it is let.
+/// A receiver that blocks until released, then refuses everything.
 #[derive(Debug, Clone, Default)]
 struct Away(Arc<(Mutex<bool>, Condvar)>);
 

@@ -18,7 +18,7 @@ struct Sent {
 
 type Got = Vec<(String, String)>;
 
-/// Sends requests in pieces, each after the answer to the one before or all at once, and tells what handlers got.
+/// Sends requests in pieces, sequentially or pipelined, and returns what the handlers received.
 async fn exchange(requests: &[Sent], cuts: &[Index], waits: bool) -> Got {
     let got = Arc::new(parking_lot::Mutex::new(Got::new()));
     let log = got.clone();
@@ -47,7 +47,7 @@ async fn exchange(requests: &[Sent], cuts: &[Index], waits: bool) -> Got {
     std::mem::take(&mut *got.lock())
 }
 
-/// Bodies look like requests that would be changed.
+/// Bodies look like request lines that would be rewritten.
 fn request() -> impl Strategy<Value = Sent> {
     let query = vec(select(vec![("a", "a"), ("=", "="), ("?", "?"), ("\"", "%22"), ("<", "%3C")]), 0..6);
     let body = || "(GET /\"< HTTP/1.1\r\n\r\n|[0\"<\r\n]){1,8}";
@@ -79,7 +79,7 @@ proptest! {
         if waits || requests.iter().all(|request| request.text.contains(&format!("?{} ", request.query))) {
             prop_assert_eq!(got, want);
         } else {
-            // The first that would have to be encoded is refused.
+            // The first request that needs encoding is refused.
             prop_assert!(!got.is_empty() && want.starts_with(&got), "{:?}", got);
         }
     }

@@ -66,7 +66,7 @@ impl World {
         client
     }
 
-    /// Lets time pass for those who wait now.
+    /// Advances the clock for the tasks that are waiting.
     async fn pass(&self, time: Duration) {
         settle().await;
         self.clock.advance(time);
@@ -81,7 +81,7 @@ pub(super) async fn settle() {
     }
 }
 
-/// Changes to a protocol in which four letters are answered.
+/// Upgrades to a protocol that responds to a four-byte message.
 async fn talk(request: Request) -> impl IntoResponse {
     let upgrade = hyper::upgrade::on(request);
     let later = async {
@@ -105,7 +105,7 @@ impl Client<'_> {
         settle().await;
     }
 
-    /// What has come, and whether the server has closed.
+    /// The data received so far, and whether the server has closed.
     async fn read(&mut self) -> (String, bool) {
         settle().await;
         let mut all = Vec::new();
