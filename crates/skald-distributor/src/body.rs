@@ -1,4 +1,4 @@
-//! Bodies: how large they may be, and what their headers say they are.
+//! Request bodies: size limits, content types and encodings.
 
 use crate::error::PushFailure;
 use crate::inflight::Reservation;
@@ -14,10 +14,10 @@ use skald_config::DistributorConfig;
 use std::borrow::Cow;
 use std::io::{self, Read};
 
-/// What a body holds, outermost layer first.
+/// A body's compression and content type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Format {
-    /// What is within all layers.
+    /// The content after decompression.
     pub content: Content,
     outer: Outer,
 }
@@ -41,10 +41,10 @@ pub enum Content {
 enum Outer {
     None,
     Gzip,
-    /// With a zlib header, as HTTP has it, or without, as many send it.
+    /// With a zlib header, as HTTP specifies, or raw, as many clients send it.
     Deflate,
     Zstd,
-    /// Frames.
+    /// The LZ4 frame format.
     Lz4,
 }
 
@@ -53,14 +53,14 @@ fn text(headers: &HeaderMap, name: impl AsHeaderName) -> Cow<'_, str> {
 }
 
 impl Format {
-    /// What the headers of a Loki push say; `schema` is the form of its JSON.
+    /// Reads the format from the headers of a Loki push. `schema` applies if it is JSON.
     ///
     /// # Errors
-    /// When the type is missing or no media type, or the encoding is none of ours.
+    /// When the content type is missing or malformed, or the encoding is unsupported.
     pub fn of_push(headers: &HeaderMap, schema: Schema) -> Result<Self, PushFailure> {
         let is_json = media_type(&text(headers, header::CONTENT_TYPE))? == "application/json";
         let outer = match &*text(headers, header::CONTENT_ENCODING) {
-            // Snappy is a part of the protobuf format; JSON is never in it, and is read as it is.
+            // Snappy is part of the protobuf format. JSON is never snappy-compressed and is read as is.
             "" | "snappy" => Outer::None,
             "gzip" => Outer::Gzip,
             "deflate" => Outer::Deflate,
@@ -69,10 +69,10 @@ impl Format {
         Ok(Format { content: if is_json { Content::Json(schema) } else { Content::Snappy }, outer })
     }
 
-    /// What the headers of an export of OpenTelemetry logs say.
+    /// Reads the format from the headers of an OTLP export.
     ///
     /// # Errors
-    /// When type or encoding is none of ours; the type must be exact.
+    /// When the content type or encoding is unsupported. The type must match exactly.
     pub fn of_export(headers: &HeaderMap) -> Result<Self, PushFailure> {
         let outer = match &*text(headers, header::CONTENT_ENCODING) {
             "" => Outer::None,
@@ -92,10 +92,10 @@ impl Format {
         Ok(Format { content, outer })
     }
 
-    /// A message of a gRPC call that holds `content`, compressed as its headers say.
+    /// The format of a gRPC message with `content`, compressed according to `grpc-encoding`.
     ///
     /// # Errors
-    /// [`PushFailure::Encoding`] when the encoding is none of ours.
+    /// [`PushFailure::Encoding`] when the encoding is unsupported.
     pub fn of_grpc(headers: &HeaderMap, content: Content) -> Result<Self, PushFailure> {
         let outer = match &*text(headers, "grpc-encoding") {
             "" | "identity" => Outer::None,
@@ -111,7 +111,7 @@ impl Format {
         Format { outer: Outer::None, ..self }
     }
 
-    /// About the most bytes that `body` can open to, for the choice of where to do it.
+    /// A rough upper bound on the decompressed size, used to choose where to decode.
     pub fn expanded_len(&self, body: &[u8]) -> u64 {
         match self.outer {
             Outer::None if self.content == Content::Snappy => snap::raw::decompress_len(body).unwrap_or(0) as u64,
@@ -121,10 +121,10 @@ impl Format {
         }
     }
 
-    /// Takes all layers off `body`. What is held in memory is reserved before, and never more than the limit.
+    /// Decompresses `body`. Memory is reserved before use and never exceeds the limit.
     ///
     /// # Errors
-    /// When a layer is not what it should be, or decompresses to more than the limit.
+    /// When the data is malformed or decompresses to more than the limit.
     pub fn open<'a>(&self, body: &'a [u8], config: &DistributorConfig, held: &mut Reservation) -> Result<Cow<'a, [u8]>, PushFailure> {
         let max = config.max_decompressed_size.0;
         let inner = match self.outer {
@@ -139,7 +139,7 @@ impl Format {
     }
 }
 
-/// Largest window of a zstd frame, as a power of two: 8 MiB, what all levels up to 19 keep to.
+/// Log2 of the largest zstd window: 8 MiB, enough for all levels up to 19.
 const ZSTD_WINDOW_LOG_MAX: u32 = 23;
 
 fn zstd(body: &[u8]) -> Result<impl Read, PushFailure> {
@@ -166,7 +166,7 @@ fn media_type(text: &str) -> Result<String, PushFailure> {
 /// Reads a body of at most `max_recv_msg_size` bytes.
 ///
 /// # Errors
-/// When it is larger, too much is in flight, the client stops sending, or makes no progress while others need the room.
+/// When the body is too large, too many bytes are in flight, the client stops sending, or it stalls while other pushes need the memory.
 pub async fn receive(headers: &HeaderMap, body: Body, config: &DistributorConfig, held: &mut Reservation) -> Result<Vec<u8>, PushFailure> {
     let max = config.max_recv_msg_size.0;
     let declared = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok()).unwrap_or(0);
@@ -188,7 +188,7 @@ pub async fn receive(headers: &HeaderMap, body: Body, config: &DistributorConfig
     Ok(bytes)
 }
 
-/// Most bytes allocated because a header says so, before any came.
+/// Maximum bytes to preallocate based on `Content-Length` alone.
 const CAPACITY_UNSEEN_MAX: u64 = 64 << 10;
 
 fn check_wire_size(size: u64, max: u64) -> Result<(), PushFailure> {
@@ -211,13 +211,14 @@ fn check_gzip(body: &[u8]) -> Result<MultiGzDecoder<&[u8]>, PushFailure> {
     Ok(MultiGzDecoder::new(body))
 }
 
-/// Whether a zlib header comes first. No compressor begins bare deflate like that: the low bits would say a stored block whose padding is not 0.
+/// Whether `body` starts with a zlib header. No compressor starts raw deflate this way: the low bits would mean a stored block with
+/// non-zero padding.
 fn has_zlib_header(body: &[u8]) -> bool {
     matches!(body, [method, flags, ..] if method & 0x8f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0)
 }
 
 const UNEXPECTED_END: &str = "unexpected EOF";
-/// Bytes decompressed between two looks at the limits.
+/// Bytes decompressed between limit checks.
 const STEP: usize = 64 << 10;
 
 fn inflate(mut from: impl Read, max: u64, held: &mut Reservation) -> Result<Vec<u8>, PushFailure> {
@@ -241,9 +242,9 @@ fn inflate_text(error: &io::Error) -> String {
     }
 }
 
-/// Deflate says at most 258 bytes with two bits.
+/// Deflate encodes at most 258 bytes in two bits.
 const DEFLATE_RATIO_MAX: u64 = 1032;
-/// Three bytes of a snappy block say at most 64 bytes: one that declares more lies, and gets no memory for it.
+/// Three bytes of snappy encode at most 64 bytes. A block that declares more is invalid, so we allocate nothing for it.
 const SNAPPY_RATIO_MAX: u64 = 22;
 
 fn unsnap(body: &[u8], max: u64, held: &mut Reservation) -> Result<Vec<u8>, PushFailure> {

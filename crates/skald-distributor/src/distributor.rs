@@ -21,9 +21,9 @@ use skald_rpc::{Durability, Ingester, PushBatch, PushError};
 use skald_runtime::tenancy::Asker;
 use std::sync::Arc;
 
-/// Takes pushes: decodes, checks and normalises them and hands them to the ingester. Keeps nothing.
+/// Decodes, validates and normalises pushes and forwards them to the ingester. Stores no entries.
 ///
-/// Cheap to clone; all clones are one distributor.
+/// Cheap to clone; clones share their state.
 #[derive(Clone)]
 pub struct Distributor(Arc<Inner>);
 
@@ -39,16 +39,16 @@ struct Inner {
     metrics: Metrics,
 }
 
-/// How durable what was pushed is; nothing where there was nothing to store.
+/// A push's durability, or `None` if there was nothing to store.
 pub type Stored = Option<Durability>;
 
-/// Bodies that are this large, or may become so, are decoded on the processor pool, smaller ones at once: those take less than the way there and back.
+/// Bodies that may reach this size are decoded on the CPU pool. Smaller ones are decoded inline, which is faster than the round trip.
 const POOL_FROM_BYTES: usize = 64 << 10;
-/// Ingesters do not know in which format came what they refuse.
+/// Ingesters do not know the original format of the entries they refuse.
 const NO_FORMAT: &str = "";
 
 impl Distributor {
-    /// A distributor; its metrics are registered; the registry gives the prefix `skald`.
+    /// Also registers the metrics. The registry supplies the `skald` prefix.
     pub fn new(
         config: DistributorConfig,
         limits: Arc<dyn TenantLimits>,
@@ -63,15 +63,16 @@ impl Distributor {
         Distributor(Arc::new(Inner { config, limits, ingester, clock, cpu, identities, rates, in_flight, metrics }))
     }
 
-    /// Takes one push; on success all of it is with the ingester, or was to be dropped in silence.
+    /// Handles one push. On success, the ingester has all entries except those meant to be dropped silently.
     ///
     /// # Errors
-    /// See [`PushFailure`]. After [`PushFailure::Validation`], and [`PushFailure::Ingester`] with refusals, what was not refused is stored.
+    /// See [`PushFailure`]. After [`PushFailure::Validation`], or [`PushFailure::Ingester`] with refusals, the entries that were not
+    /// refused are stored.
     pub(crate) async fn push(&self, head: &Parts, body: Body) -> Result<Stored, PushFailure> {
         self.take(Route::Push(&head.uri), head, body).await
     }
 
-    /// Takes one export of OpenTelemetry logs over HTTP.
+    /// Handles one OTLP export over HTTP.
     ///
     /// # Errors
     /// As [`Distributor::push`].
@@ -79,7 +80,7 @@ impl Distributor {
         self.take(Route::Export, head, body).await
     }
 
-    /// Takes what came in by `route`, and counts the answer.
+    /// Handles a request on `route` and records its metrics.
     pub(crate) async fn take(&self, route: Route<'_>, head: &Parts, body: Body) -> Result<Stored, PushFailure> {
         let inner = &self.0;
         let began = inner.clock.monotonic();
@@ -91,7 +92,7 @@ impl Distributor {
     }
 }
 
-/// A tenant, and the limits that were in force when its push came.
+/// A tenant and its limits at the time of the push.
 #[derive(Clone)]
 struct TenantContext {
     tenant: TenantId,
@@ -108,7 +109,7 @@ impl Inner {
         let too_large = |failure| self.count_too_large(&ctx.tenant, route.sender(), headers, failure);
         let mut body = receive(headers, body, &self.config, &mut held).await.map_err(too_large)?;
         head.unframe(&mut body)?;
-        // What was reserved is held until the ingester has answered.
+        // Hold the reservation until the ingester responds.
         let (taken, _held) = self.decode(&ctx, head, body, held).await.map_err(too_large)?;
         self.finish(&ctx, route.sender(), taken).await
     }
@@ -131,7 +132,7 @@ impl Inner {
         decoded.map_err(|_| PushFailure::Stopped)?
     }
 
-    /// The reservation travels along, so that what a client left behind stays counted until the work on it ends.
+    /// Takes ownership of the reservation, so that a disconnected client's memory stays counted until decoding ends.
     fn decode_now(
         &self,
         ctx: &TenantContext,
@@ -153,7 +154,7 @@ impl Inner {
         Ok((intake.finish()?, held))
     }
 
-    /// From a batch to the answer.
+    /// Turns a decoded batch into the push's result.
     async fn finish(&self, ctx: &TenantContext, sender: Sender, taken: Taken) -> Result<Stored, PushFailure> {
         let (tenant, format) = (&ctx.tenant, sender.format());
         self.metrics.received(tenant, format, taken.received, taken.metadata_bytes);
@@ -193,7 +194,7 @@ impl Inner {
         }
     }
 
-    /// Entries `refused` before are told with those that ingesters refuse.
+    /// Sends the batch to the ingester. `refused` counts earlier refusals, which are reported together with the ingester's.
     async fn hand_over(&self, tenant: &TenantId, batch: PushBatch, refused: usize) -> Result<Durability, PushFailure> {
         let mut entries = refused;
         let error = match self.ingester.push(tenant, batch).await {

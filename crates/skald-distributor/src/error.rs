@@ -8,13 +8,13 @@ use skald_runtime::ClientStalled;
 use skald_runtime::tenancy::TenancyError;
 use std::error::Error;
 
-/// Why a push was answered with an error. Its text is what the client reads.
+/// Why a push failed. The message is sent to the client.
 #[derive(Debug, thiserror::Error)]
 pub enum PushFailure {
-    /// No tenant that may push.
+    /// The tenant is missing or invalid.
     #[error(transparent)]
     Tenancy(#[from] TenancyError),
-    /// Too many bytes are being worked on.
+    /// Too many bytes are in flight.
     #[error("The server cannot accept more requests at this time.")]
     Busy,
     /// The client did not send the whole body.
@@ -26,16 +26,16 @@ pub enum PushFailure {
     /// The body is too large.
     #[error("request body too large: {0}")]
     TooLarge(String),
-    /// The body is not what its headers say.
+    /// The body does not match its declared format.
     #[error("{0}")]
     Decode(String),
-    /// The message of a gRPC call is compressed in a way that is none of ours.
+    /// A gRPC message uses an unsupported compression.
     #[error("grpc-encoding {0} is not supported: only gzip and zstd are")]
     Encoding(String),
-    /// The body is no protobuf message.
+    /// The body is not valid protobuf.
     #[error(transparent)]
     Wire(#[from] WireError),
-    /// Some stream's labels cannot be read; nothing of the push was taken.
+    /// A stream's labels cannot be parsed. The whole push is rejected.
     #[error("couldn't parse labels: {0}")]
     Labels(#[from] LabelsParseError),
     /// Labels that only servers set.
@@ -49,7 +49,7 @@ pub enum PushFailure {
     /// The entries are spread too widely over time.
     #[error("entries span more than {max} UTC days; send them in several pushes")]
     TooManyDays {
-        /// Most days.
+        /// The limit on distinct days.
         max: usize,
     },
     /// A metadata name that cannot be used.
@@ -68,11 +68,11 @@ pub enum PushFailure {
     /// The tenant may not push for now.
     #[error("{message}")]
     Blocked {
-        /// Status that its limits ask for.
+        /// The status code configured in its limits.
         status: u16,
         message: String,
     },
-    /// The tenant pushes more than it may; nothing was stored.
+    /// The tenant exceeded its rate limit; nothing was stored.
     #[error("{0}")]
     RateLimited(String),
     /// The processor pool stopped.
@@ -83,13 +83,13 @@ pub enum PushFailure {
     Ingester {
         #[source]
         error: PushError,
-        /// Entries refused, by ingesters or before.
+        /// Entries refused by the ingesters or by validation.
         entries: usize,
     },
 }
 
 impl PushFailure {
-    /// Why a body ended before its end.
+    /// Classifies an error from reading the body.
     pub fn of_body(error: axum::Error) -> Self {
         match error.source().and_then(|source| source.downcast_ref::<ClientStalled>()) {
             Some(stalled) => Self::Stalled(*stalled),
@@ -97,7 +97,6 @@ impl PushFailure {
         }
     }
 
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Tenancy(error) => error.kind(),
@@ -115,14 +114,14 @@ impl PushFailure {
             | Self::NoStreams
             | Self::Validation { .. }
             | Self::Blocked { .. } => ErrorKind::InvalidInput,
-            // Sending it again is no use, but this is what clients know of it: Loki answers 500.
+            // Retrying is useless, but Loki returns 500 here and clients expect that.
             Self::MetadataName(_) => ErrorKind::Internal,
             Self::RateLimited(_) => ErrorKind::LimitExceeded,
             Self::Ingester { error, .. } => error.kind(),
         }
     }
 
-    /// How many entries were refused, where all others were stored and it is no use to send the refused ones again.
+    /// The number of refused entries, if the rest were stored and retrying would not help.
     pub fn refused_entries(&self) -> Option<usize> {
         match self {
             Self::Validation { entries, .. } => Some(*entries),
@@ -133,7 +132,7 @@ impl PushFailure {
         }
     }
 
-    /// Status of the answer: that of the kind, but for the few that the push API sets apart.
+    /// The response status. Follows the error kind, except for a few special cases of the push API.
     pub fn status(&self) -> StatusCode {
         match self {
             Self::Tenancy(error) => error.status(),

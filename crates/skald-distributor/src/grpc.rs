@@ -1,7 +1,7 @@
 //! Pushes over gRPC: the method `Push` of Loki's `logproto.Pusher`, and for OpenTelemetry logs `Export` of
 //! `opentelemetry.proto.collector.logs.v1.LogsService`.
 //!
-//! A call is one message each way. Its body is read by the same code as those of HTTP, so that the same bounds hold; nothing becomes messages in between.
+//! Both are unary calls. Their bodies go through the same code and limits as HTTP bodies, without being decoded into message structs.
 
 use crate::distributor::Distributor;
 use crate::error::PushFailure;
@@ -59,7 +59,7 @@ async fn export(State(distributor): State<Distributor>, request: Request) -> Res
     }
 }
 
-/// One message, not compressed, and the status behind it.
+/// A successful response: one uncompressed message followed by the status trailer.
 fn taken(message: &impl Message) -> Response {
     let message = message.encode_to_vec();
     let mut body = vec![0];
@@ -79,7 +79,7 @@ fn refused(failure: &PushFailure) -> Response {
     response
 }
 
-/// Clients drop what was answered with an internal error, and take an exhausted resource for final unless they are told when to come again.
+/// Clients drop their data on `Internal`, and treat `ResourceExhausted` as permanent unless it has a retry delay.
 fn status(failure: &PushFailure) -> Status {
     let code = match failure {
         PushFailure::Tenancy(TenancyError::Missing) => Code::Unauthenticated,

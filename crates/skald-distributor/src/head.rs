@@ -1,4 +1,4 @@
-//! What the head of a request says of its push.
+//! Parses the head of a push request.
 
 use crate::body::{Content, Format};
 use crate::error::PushFailure;
@@ -6,10 +6,10 @@ use crate::intake::Sender;
 use crate::json::Schema;
 use http::{HeaderMap, Uri};
 
-/// Where a push came in.
+/// The endpoint on which a push arrived.
 #[derive(Debug, Clone, Copy)]
 pub enum Route<'a> {
-    /// One of Loki's push routes, which the URI tells apart.
+    /// One of Loki's push routes, identified by the URI.
     Push(&'a Uri),
     /// OpenTelemetry logs over HTTP.
     Export,
@@ -20,7 +20,6 @@ pub enum Route<'a> {
 }
 
 impl Route<'_> {
-    /// Who sends there.
     pub fn sender(self) -> Sender {
         match self {
             Route::Push(_) | Route::GrpcPush => Sender::Loki,
@@ -29,12 +28,12 @@ impl Route<'_> {
     }
 }
 
-/// What the request line and headers say of a push.
+/// A push's properties from its request line and headers.
 #[derive(Debug)]
 pub struct Head {
     /// What the body holds.
     pub format: Format,
-    /// The shard of the header that marks a push as backfill.
+    /// The shard from the backfill header.
     pub backfill: Option<String>,
     is_framed: bool,
 }
@@ -42,14 +41,14 @@ pub struct Head {
 /// Header that marks a push as backfill.
 const BACKFILL_HEADER: &str = "x-loki-backfill-shard";
 const BACKFILL_LEN_MAX: usize = 128;
-/// What is before a message of a gRPC call: whether it is compressed, and its length.
+/// The gRPC message prefix: compression flag and length.
 const FRAME_HEAD_LEN: usize = 5;
 
 impl Head {
     /// Reads the head of a request.
     ///
     /// # Errors
-    /// When the body would be nothing that can be read, or the header for backfill is wrong.
+    /// When the body's format is unsupported or the backfill header is invalid.
     pub fn read(route: Route<'_>, headers: &HeaderMap) -> Result<Self, PushFailure> {
         let backfill = headers.get(BACKFILL_HEADER).map(|value| value.as_bytes()).filter(|value| !value.is_empty());
         let backfill = match backfill.map(|value| (value.len() <= BACKFILL_LEN_MAX, str::from_utf8(value))) {
@@ -66,10 +65,10 @@ impl Head {
         Ok(Head { format, backfill, is_framed: matches!(route, Route::GrpcPush | Route::GrpcExport) })
     }
 
-    /// Takes the frame of a gRPC call, if this is one, off the body: there is one message, compressed or not.
+    /// Strips the gRPC framing from the body, if this is a gRPC call.
     ///
     /// # Errors
-    /// When that is not what the body is.
+    /// When the body is not exactly one gRPC message.
     pub fn unframe(&mut self, body: &mut Vec<u8>) -> Result<(), PushFailure> {
         if !self.is_framed {
             return Ok(());

@@ -36,13 +36,13 @@ async fn export(State(distributor): State<Distributor>, request: Request) -> Res
     let (head, body) = request.into_parts();
     match distributor.export(&head, body).await {
         Ok(stored) => taken(stored),
-        // Who asks is settled before it matters what for: this is answered as everywhere.
+        // Tenancy is checked before the protocol matters, so its errors look the same on all routes.
         Err(failure @ PushFailure::Tenancy(_)) => text(&failure),
         Err(failure) => message(&failure),
     }
 }
 
-/// On how many disks a push is fsynced, of how many in all: `2/3`.
+/// Replicas that have fsynced a push, out of the total: `2/3`.
 const DURABILITY: HeaderName = HeaderName::from_static("x-skald-durability");
 
 fn taken(stored: Stored) -> Response {
@@ -63,7 +63,7 @@ fn answer(status: StatusCode, body: Body) -> Response {
     response
 }
 
-/// When a push that came too early or too fast may come again.
+/// Retry delay for a push that was rate limited or arrived before we were ready.
 pub const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 fn text(failure: &PushFailure) -> Response {
@@ -74,7 +74,7 @@ fn text(failure: &PushFailure) -> Response {
     response
 }
 
-/// An error as clients of OpenTelemetry read it. They send again after 503, and never after 500.
+/// Formats an error for OTLP clients, which retry on 503 but never on 500.
 fn message(failure: &PushFailure) -> Response {
     let status = match failure.status() {
         StatusCode::INTERNAL_SERVER_ERROR => StatusCode::SERVICE_UNAVAILABLE,

@@ -1,4 +1,4 @@
-//! From the text of a stream's labels to the stream.
+//! Resolves label text to a stream's identity.
 
 use crate::labels::{LabelsParseError, parse_labels};
 use quick_cache::sync::Cache;
@@ -6,20 +6,20 @@ use quick_cache::{Equivalent, Weighter};
 use skald_model::{Labels, quote};
 use std::hash::{BuildHasher, Hash};
 
-/// Label under which the service of a stream is kept.
+/// The label that names a stream's service.
 pub const SERVICE_NAME: &str = "service_name";
-/// Labels of streams that servers write for themselves: no limits on labels, no `service_name`.
+/// Labels that mark internal streams, which are exempt from label limits and get no `service_name`.
 const INTERNAL: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
 /// Labels that only a header may set.
 pub const BACKFILL: &str = "__backfill__";
 /// Value of the header.
 pub const BACKFILL_SHARD: &str = "__backfill_shard__";
 
-/// A stream of a push, its labels read and `service_name` added; not yet checked against limits.
+/// A pushed stream with its labels parsed and `service_name` added, not yet checked against limits.
 #[derive(Debug, Clone)]
 pub enum Identity {
     Stream(Labels),
-    /// A name comes twice; what names the stream in the error, and that name.
+    /// The label `name` occurs twice. `pairs` identifies the stream in the error.
     Duplicate {
         /// Names and values, sorted by name.
         pairs: Vec<(String, String)>,
@@ -28,7 +28,7 @@ pub enum Identity {
 }
 
 impl Identity {
-    /// Whether servers write the stream for themselves.
+    /// Whether this is a stream that servers write for their own use.
     pub fn is_internal(&self) -> bool {
         match self {
             Identity::Stream(labels) => INTERNAL.iter().any(|name| labels.get(name).is_some()),
@@ -37,12 +37,12 @@ impl Identity {
     }
 }
 
-/// Agents send the same label texts again and again: a bounded cache of what they mean.
+/// A bounded cache of parsed label sets, since agents send the same label text repeatedly.
 pub struct IdentityCache {
     cache: Cache<Key, Labels, TextWeight>,
 }
 
-/// Text of the labels, and a hash of the settings by which `service_name` is found.
+/// The label text and a hash of the `service_name` discovery settings.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Key {
     settings: u64,
@@ -81,10 +81,10 @@ impl Default for IdentityCache {
 }
 
 impl IdentityCache {
-    /// The stream that `text` means where `service_name` is found by `discover`, whose hash is `settings`.
+    /// Parses `text` and derives `service_name` from the labels in `discover`. `settings` is the hash of `discover`.
     ///
     /// # Errors
-    /// When the text is no label set; sets that name a label twice are told apart by [`Identity`].
+    /// When the text is not a label set. A duplicate name is reported through [`Identity`] instead.
     pub fn identify(&self, text: &str, discover: &[String], settings: u64) -> Result<Identity, LabelsParseError> {
         if let Some(labels) = self.cache.get(&KeyRef { settings, text }) {
             return Ok(Identity::Stream(labels));
@@ -97,12 +97,12 @@ impl IdentityCache {
     }
 }
 
-/// Hash of the settings that decide on `service_name`, for [`IdentityCache::identify`].
+/// Hash of the `service_name` discovery settings, for [`IdentityCache::identify`].
 pub fn settings_hash(discover: &[String]) -> u64 {
     rustc_hash::FxBuildHasher.hash_one(discover)
 }
 
-/// The stream that has `pairs` as labels, where `service_name` is found by `discover`.
+/// Builds an identity from `pairs`, deriving `service_name` from the labels in `discover`.
 ///
 /// Panics when the text of the labels is 4 GiB long.
 pub fn identify(mut pairs: Vec<(String, String)>, discover: &[String]) -> Identity {
@@ -122,7 +122,7 @@ pub fn identify(mut pairs: Vec<(String, String)>, discover: &[String]) -> Identi
     Identity::Stream(Labels::from_pairs(pairs).expect("no name comes twice, and the text was shorter than 4 GiB"))
 }
 
-/// `pairs` as the text of a stream, a name that comes twice included.
+/// Formats `pairs` as a label set, keeping duplicate names.
 pub fn pairs_text(pairs: &[(String, String)]) -> String {
     let mut out = String::from("{");
     for (i, (name, value)) in pairs.iter().enumerate() {

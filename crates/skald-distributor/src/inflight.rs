@@ -1,4 +1,4 @@
-//! Memory that pushes may hold together.
+//! Limits the total memory of pushes in flight.
 
 use crate::error::PushFailure;
 use futures::channel::oneshot;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// Bytes of pushes being worked on, and their limit.
+/// Bytes of pushes in flight, and their limit.
 pub struct InFlight {
     max: u64,
     gauge: Gauge,
@@ -21,19 +21,19 @@ pub struct InFlight {
 struct State {
     used: u64,
     begun: u64,
-    /// Bodies that are still coming.
+    /// Bodies that are still being received.
     coming: BTreeMap<u64, Coming>,
 }
 
 struct Coming {
     bytes: u64,
-    /// When the last of them came.
+    /// When its last bytes arrived.
     moved: Duration,
-    /// Dropped when the body has to give way.
+    /// Dropped to signal that the body was evicted.
     _stays: oneshot::Sender<()>,
 }
 
-/// How long a body that makes no progress keeps its room from others.
+/// How long a body may stall before other pushes can evict it.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 impl InFlight {
@@ -44,7 +44,7 @@ impl InFlight {
 }
 
 impl State {
-    /// Takes `bytes`. Where there is no room, bodies that make no progress give way, the longest without it first, if that is enough.
+    /// Reserves `bytes`. If they do not fit, evicts stalled bodies, longest stalled first, provided that frees enough.
     fn take(&mut self, bytes: u64, max: u64, now: Duration) -> Result<(), PushFailure> {
         let missing = self.used.saturating_add(bytes).saturating_sub(max);
         if missing > 0 {
@@ -68,10 +68,10 @@ impl State {
     }
 }
 
-/// Bytes that one push holds; given back when dropped.
+/// Bytes reserved by one push, released on drop.
 pub struct Reservation {
     owner: Arc<InFlight>,
-    /// Those of a body that is still coming stand with the owner.
+    /// Excludes a body still being received, which `owner` tracks.
     bytes: u64,
     coming: Option<u64>,
     caller: Option<Weak<()>>,
@@ -83,7 +83,7 @@ impl Reservation {
         Reservation { owner: owner.clone(), bytes: 0, coming: None, caller: None }
     }
 
-    /// From now on what is taken is that of a body that comes. What is returned completes when it has to give way.
+    /// Charges further reservations to an incoming body. The returned future completes if the body is evicted.
     pub fn begin_body(&mut self) -> oneshot::Receiver<()> {
         let (stays, gives_way) = oneshot::channel();
         let mut state = self.owner.state.lock();
@@ -94,10 +94,10 @@ impl Reservation {
         gives_way
     }
 
-    /// The body is here.
+    /// Marks the body as fully received.
     ///
     /// # Errors
-    /// [`PushFailure::Busy`] when it has to give way.
+    /// [`PushFailure::Busy`] if it was evicted.
     pub fn end_body(&mut self) -> Result<(), PushFailure> {
         let Some(id) = self.coming.take() else { return Ok(()) };
         let body = self.owner.state.lock().coming.remove(&id).ok_or(PushFailure::Busy)?;
@@ -105,30 +105,31 @@ impl Reservation {
         Ok(())
     }
 
-    /// Nothing more is done for the push once `caller` is dropped.
+    /// Cancels work on the push once `caller` is dropped.
     pub fn work_for(&mut self, caller: &Arc<()>) {
         self.caller = Some(Arc::downgrade(caller));
     }
 
-    /// Whether someone still waits for the push.
+    /// Checks that the caller is still waiting.
     ///
     /// # Errors
-    /// [`PushFailure::Stopped`] when not; nobody reads it.
+    /// [`PushFailure::Stopped`] if not. No client sees this error.
     pub fn check_caller(&self) -> Result<(), PushFailure> {
         let is_gone = self.caller.as_ref().is_some_and(|caller| caller.strong_count() == 0);
         if is_gone { Err(PushFailure::Stopped) } else { Ok(()) }
     }
 
-    /// Takes `bytes` more.
+    /// Reserves `bytes` more.
     ///
     /// # Errors
-    /// [`PushFailure::Busy`] when that would pass the limit; nothing more is held then. [`PushFailure::Stopped`] as [`Reservation::check_caller`].
+    /// [`PushFailure::Busy`] if that would exceed the limit; the reservation is unchanged. [`PushFailure::Stopped`] as in
+    /// [`Reservation::check_caller`].
     pub fn grow(&mut self, bytes: u64) -> Result<(), PushFailure> {
         self.check_caller()?;
         let now = self.owner.clock.monotonic();
         let mut state = self.owner.state.lock();
         if let Some(id) = &self.coming {
-            // It moves, so it does not give way to itself.
+            // Record progress first, so that the body cannot evict itself.
             state.coming.get_mut(id).ok_or(PushFailure::Busy)?.moved = now;
         }
         state.take(bytes, self.owner.max, now)?;

@@ -1,4 +1,4 @@
-//! From decoded streams to a batch for the ingester, in one pass over the entries.
+//! Turns decoded streams into a batch for the ingester, in one pass over the entries.
 
 use crate::error::PushFailure;
 use crate::identity::{BACKFILL, BACKFILL_SHARD, Identity, IdentityCache, settings_hash};
@@ -15,22 +15,22 @@ use skald_rpc::PushBatch;
 
 /// Longest text of a stream's labels.
 pub const LABELS_LEN_MAX: usize = 1 << 24;
-/// Most UTC days that the entries of one push may lie in: each day becomes an object of its own.
+/// Maximum distinct UTC days per push, since each day becomes its own object.
 pub const DAYS_MAX: usize = 512;
-/// Most streams of a push.
+/// Maximum streams per push.
 pub const STREAMS_MAX: usize = 1 << 17;
-/// Most entries of a push.
+/// Maximum entries per push.
 pub const ENTRIES_MAX: usize = 1 << 23;
-/// What a row takes in memory besides its line and metadata; counted as in flight because an entry may be as short as two bytes.
+/// Memory per row, excluding line and metadata. Counted as in flight because an entry can be just two bytes on the wire.
 const ROW_BYTES: u64 = 24;
-/// Most values in all metadata columns of a push, rows without a value included: four bytes each.
+/// Maximum metadata cells per push, including empty ones. Each takes four bytes.
 const METADATA_CELLS_MAX: usize = 1 << 26;
-/// Entries between two looks at whether the client still waits.
+/// Entries between checks for a disconnected client.
 const ENTRIES_PER_LOOK: usize = 4096;
-/// What a further name takes in memory, in cells.
+/// Memory cost of each additional name, in cells.
 const METADATA_CELLS_PER_NAME: usize = 64;
 
-/// Takes in the streams of one push.
+/// Validates and collects the streams of one push.
 pub struct Intake<'a> {
     tenant: &'a TenantId,
     limits: &'a Limits,
@@ -59,17 +59,17 @@ pub fn too_many_entries() -> PushFailure {
     PushFailure::TooLarge(format!("more than {ENTRIES_MAX} entries"))
 }
 
-/// Who sends, for the few rules that differ.
+/// The client's protocol, for the few rules that differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
-    /// A client of Loki's push API. A metadata name that cannot be used ends the push.
+    /// Loki's push API. An invalid metadata name fails the whole push.
     Loki,
-    /// A client of OpenTelemetry. A metadata name that cannot be used costs its entry.
+    /// OTLP. An invalid metadata name rejects only its entry.
     Otlp,
 }
 
 impl Sender {
-    /// How metrics call it.
+    /// The `format` label of metrics.
     pub fn format(self) -> &'static str {
         match self {
             Sender::Loki => "loki",
@@ -84,29 +84,29 @@ enum Current {
     Refused(&'static str),
 }
 
-/// What came of a push.
+/// The result of validating a push.
 #[derive(Debug, Default)]
 pub struct Taken {
     /// Streams for the ingester.
     pub batch: PushBatch,
     /// Entries in `batch`.
     pub stored: Amount,
-    /// All entries that came.
+    /// All received entries.
     pub received: Amount,
     /// Bytes of their metadata.
     pub metadata_bytes: usize,
     /// Entries refused, by reason.
     pub discarded: Vec<(&'static str, Amount)>,
-    /// Lines cut, and the bytes cut off.
+    /// Truncated lines and the bytes removed from them.
     pub truncated: Amount,
-    /// What the client is to read of entries refused.
+    /// The message for the client about refused entries.
     pub refusals: Option<String>,
     /// The tenant may not push.
     pub blocked: Option<Blocked>,
 }
 
 impl<'a> Intake<'a> {
-    /// An intake for a push of `tenant` at `now`, from `sender`; `backfill` is the shard that its header names, `held` the memory reserved for the push.
+    /// `backfill` is the shard from the backfill header, and `held` the push's memory reservation.
     pub fn new(
         tenant: &'a TenantId,
         limits: &'a Limits,
@@ -140,7 +140,7 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Most metadata pairs of an entry: further ones need only be counted.
+    /// Maximum metadata pairs per entry. Further ones only need to be counted.
     pub fn metadata_len_max(&self) -> usize {
         self.limits.max_structured_metadata_entries_count
     }
@@ -148,7 +148,7 @@ impl<'a> Intake<'a> {
     /// Begins a stream of `entries` entries whose lines take about `line_bytes`.
     ///
     /// # Errors
-    /// When the text is no label set, which ends the whole push.
+    /// When the labels cannot be parsed, which fails the whole push.
     pub fn stream(&mut self, labels: &[u8], entries: usize, line_bytes: usize) -> Result<(), PushFailure> {
         self.count_entries(entries)?;
         if labels.len() > LABELS_LEN_MAX {
@@ -163,7 +163,7 @@ impl<'a> Intake<'a> {
     /// Begins a stream whose entries were counted before.
     ///
     /// # Errors
-    /// Only what ends the whole push; the entries of a stream that limits refuse are counted and left out.
+    /// Only errors that fail the whole push. If limits refuse the stream, its entries are counted and dropped.
     pub fn begin(&mut self, identity: &Identity, entries: usize, line_bytes: usize) -> Result<(), PushFailure> {
         self.streams_seen += 1;
         if entries > 0 {
@@ -175,18 +175,17 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
-    /// Begins a stream whose labels cannot be used: its entries are counted and left out.
+    /// Begins a stream with invalid labels. Its entries are counted and dropped.
     pub fn begin_refused(&mut self, refused: Refused) {
         self.streams_seen += 1;
         self.current = Current::Refused(self.refuse(refused));
     }
 
-    /// Limits of the tenant.
     pub fn limits(&self) -> &'a Limits {
         self.limits
     }
 
-    /// Reserves memory of `bytes` for what the push holds beside its body.
+    /// Reserves `bytes` of memory in addition to the body.
     ///
     /// # Errors
     /// When too much is in flight.
@@ -222,10 +221,10 @@ impl<'a> Intake<'a> {
         Ok(Ok(Labels::from_pairs(pairs).expect("neither label was there before")))
     }
 
-    /// Counts entries that are to come.
+    /// Counts upcoming entries.
     ///
     /// # Errors
-    /// When they are too many, or too much is in flight.
+    /// When there are too many entries, or too many bytes are in flight.
     pub fn count_entries(&mut self, entries: usize) -> Result<(), PushFailure> {
         self.entries_seen += entries;
         if self.entries_seen > ENTRIES_MAX {
@@ -254,10 +253,10 @@ impl<'a> Intake<'a> {
         Ok(at)
     }
 
-    /// Takes an entry of the stream begun last.
+    /// Adds an entry to the current stream.
     ///
     /// # Errors
-    /// Only what ends the whole push; an entry that limits refuse is counted and left out.
+    /// Only errors that fail the whole push. An entry that limits refuse is counted and dropped.
     pub fn entry(&mut self, timestamp: Timestamp, line: &[u8], pairs: &Pairs<'_>) -> Result<(), PushFailure> {
         let bytes = line.len() + pairs.bytes;
         self.taken.received.add(bytes);
@@ -301,7 +300,7 @@ impl<'a> Intake<'a> {
                 }
             }
         };
-        // A column that is new has an empty cell for each row before.
+        // A new column has an empty cell for each earlier row.
         self.metadata_cells += stream.metadata.len() + (stream.metadata.len() - columns) * row;
         self.metadata_cells += (stream.metadata.names_len() - names) * METADATA_CELLS_PER_NAME;
         if self.metadata_cells > METADATA_CELLS_MAX {
@@ -319,7 +318,7 @@ impl<'a> Intake<'a> {
         Ok(())
     }
 
-    /// The line, and what is put at its end when it was cut.
+    /// Returns the possibly truncated line, and the suffix to append if it was truncated.
     fn truncate<'l>(&mut self, line: &'l [u8]) -> (&'l [u8], &'a str) {
         let max = self.limits.max_line_size.0;
         if !self.limits.max_line_size_truncate || max == 0 || line.len() as u64 <= max {
@@ -359,7 +358,7 @@ impl<'a> Intake<'a> {
         list[at].1.add(bytes);
     }
 
-    /// What came of the push.
+    /// Builds the batch and the summary of refusals.
     ///
     /// # Errors
     /// When there was no stream at all.

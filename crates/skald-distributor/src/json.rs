@@ -1,6 +1,6 @@
 //! JSON bodies: `{"streams": […]}` in the two forms that Loki has had.
 //!
-//! Nothing is built of a body but one stream's entries, end to end, because a stream's labels may come after them.
+//! Only one stream's entries are buffered at a time. They must be, because a stream's labels may come after them.
 
 use crate::error::PushFailure;
 use crate::intake::{ENTRIES_MAX, Intake, too_many_entries};
@@ -43,15 +43,15 @@ struct Reader<'r, 'a> {
     schema: Schema,
     intake: &'r mut Intake<'a>,
     stream: Scratch,
-    /// Why the intake refused; serde's error is only a messenger then.
+    /// The intake's error, if any. The serde error then serves only to abort parsing.
     failure: Option<PushFailure>,
 }
 
-/// The stream at hand; kept from one to the next for its memory.
+/// Buffers for the current stream, reused between streams.
 #[derive(Default)]
 struct Scratch {
     labels: String,
-    /// Of each entry the line, then names and values of its metadata.
+    /// Each entry's line, followed by its metadata names and values.
     bytes: Vec<u8>,
     entries: Vec<Entry>,
     /// Ends of names and values in `bytes`.
@@ -174,7 +174,8 @@ seed!(
 });
 
 seed!(
-    /// Labels as an object. Values that are no strings count as their text. Written down as a selector, so that bad names are told as everywhere.
+    /// Labels as an object. Non-string values are used as their JSON text. The result is rendered as a selector, so that invalid names get
+    /// the usual errors.
     LabelObject, deserialize_map, "an object of labels", {
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<(), M::Error> {
         let mut pairs: Vec<(Cow<'de, str>, Cow<'de, str>)> = Vec::new();
@@ -183,7 +184,7 @@ seed!(
             let value = if text.starts_with('"') { serde_json::from_str(text).map_err(M::Error::custom)? } else { text.into() };
             pairs.push((name, value));
         }
-        // Of a name that comes twice the last value counts.
+        // For a repeated name, the last value wins.
         pairs.reverse();
         pairs.sort_by(|a, b| a.0.cmp(&b.0));
         pairs.dedup_by(|later, kept| later.0 == kept.0);
@@ -301,7 +302,7 @@ impl Visitor<'_> for Nanoseconds {
     }
 }
 
-/// A string, put at the end of the bytes. What is no UTF-8 is taken as it is.
+/// Appends a string to the buffer. Invalid UTF-8 is kept as is.
 struct Append<'s>(&'s mut Vec<u8>);
 
 impl<'de> DeserializeSeed<'de> for Append<'_> {
@@ -322,7 +323,7 @@ impl Visitor<'_> for Append<'_> {
     }
 }
 
-/// An object of strings, put behind the entry's line.
+/// Appends an object of strings after the entry's line.
 struct Metadata<'s>(&'s mut Scratch);
 
 impl<'de> DeserializeSeed<'de> for Metadata<'_> {

@@ -1,6 +1,6 @@
 //! The text of a stream's labels: `{name="value", …}` as Prometheus writes a series.
 
-/// Why a text is not a label set. Says where (line and column, from 1), in Prometheus' words.
+/// A label syntax error with 1-based line and column, worded as in Prometheus.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{line}:{column}: parse error: {message}")]
 pub struct LabelsParseError {
@@ -28,7 +28,7 @@ enum Token<'a> {
     /// Any other operator of matchers.
     Operator(&'a str),
     Identifier(&'a str),
-    /// What a quoted string says, and how it was written.
+    /// A quoted string's value and its source text.
     Text(String, &'a str),
     End,
 }
@@ -77,7 +77,7 @@ impl Parser<'_> {
         }
     }
 
-    /// What follows the left brace, up to the right one.
+    /// Parses from after the left brace through the right brace.
     fn set(&mut self) -> Result<(), LabelsParseError> {
         loop {
             let (name, is_quoted) = match self.lexer.next()? {
@@ -95,7 +95,7 @@ impl Parser<'_> {
                     }
                     self.lexer.next()?
                 }
-                // A quoted name by itself is the metric's.
+                // A quoted name on its own is the metric name.
                 Token::Comma | Token::RightBrace if is_quoted => {
                     self.pairs.push((METRIC_NAME.to_owned(), name));
                     (at, token)
@@ -160,7 +160,7 @@ impl<'a> Lexer<'a> {
         (Token::Identifier(&rest[..len]), len)
     }
 
-    /// The string that begins at `start` with the mark `quote`, and its length with both marks.
+    /// Lexes the string that starts at `start`. Also returns its length, including both quotes.
     fn string(&self, start: usize, quote: char) -> Result<(Token<'a>, usize), LabelsParseError> {
         let body = &self.text[start + 1..];
         let unterminated = if quote == '`' { "unterminated raw string" } else { "unterminated quoted string" };
@@ -197,7 +197,7 @@ impl<'a> Lexer<'a> {
 
 struct Escape {
     bytes: EscapeBytes,
-    /// Bytes of the escape behind the backslash.
+    /// Length of the escape after the backslash.
     len: usize,
 }
 
@@ -216,7 +216,7 @@ impl EscapeBytes {
     }
 }
 
-/// What a backslash and the beginning of `rest` stand for, by Go's rules for string literals.
+/// Decodes the escape at the start of `rest`, just after the backslash, by Go's rules for string literals.
 fn unescape(rest: &str, quote: char) -> Option<Escape> {
     let first = rest.chars().next()?;
     let byte = |byte, len| Some(Escape { bytes: EscapeBytes::Byte([byte]), len });

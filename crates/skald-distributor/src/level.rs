@@ -1,4 +1,4 @@
-//! Which level an entry has.
+//! Log level detection.
 
 mod json;
 mod logfmt;
@@ -7,7 +7,7 @@ mod text;
 use skald_config::Limits;
 use skald_model::Level;
 
-/// Finds levels by one tenant's settings. Cheap to build: once per request.
+/// Detects levels with one tenant's settings. Cheap enough to build per request.
 pub struct LevelDetector<'a> {
     fields: Fields<'a>,
     json_depth_max: usize,
@@ -16,7 +16,7 @@ pub struct LevelDetector<'a> {
 /// Names of fields that hold a level, best first.
 pub(crate) struct Fields<'a> {
     names: &'a [String],
-    /// Bit `n` is set when a name of `n` bytes is there; bit 63 stands for all longer ones.
+    /// Bit `n` is set if some name has `n` bytes. Bit 63 covers all longer names.
     lengths: u64,
     len_max: usize,
 }
@@ -31,7 +31,7 @@ impl<'a> Fields<'a> {
         1 << len.min(63)
     }
 
-    /// Place of the name that is exactly `key`.
+    /// Index of the name equal to `key`.
     #[inline]
     fn exact(&self, key: &[u8]) -> Option<usize> {
         if self.lengths & Self::bit(key.len()) == 0 {
@@ -40,7 +40,7 @@ impl<'a> Fields<'a> {
         self.names.iter().position(|name| name.as_bytes() == key)
     }
 
-    /// Place of the first name that is `key` but for case.
+    /// Index of the first name equal to `key`, ignoring case.
     #[inline]
     fn any_case(&self, key: &[u8]) -> Option<usize> {
         if self.lengths & Self::bit(key.len()) == 0 {
@@ -51,14 +51,14 @@ impl<'a> Fields<'a> {
 }
 
 impl<'a> LevelDetector<'a> {
-    /// A detector for a tenant, `None` where levels are not to be found out.
+    /// A detector for a tenant, or `None` if level detection is off.
     pub fn new(limits: &'a Limits) -> Option<Self> {
         let wanted = limits.discover_log_levels && limits.allow_structured_metadata;
         let json_depth_max = usize::try_from(limits.log_level_from_json_max_depth).ok().filter(|depth| *depth > 0).unwrap_or(usize::MAX);
         wanted.then(|| LevelDetector { fields: Fields::new(&limits.log_level_fields), json_depth_max })
     }
 
-    /// Place of `name` in the list of fields; lower ones win.
+    /// Index of `name` in the list of fields; lower ones win.
     pub fn rank(&self, name: &str) -> Option<usize> {
         self.fields.exact(name.as_bytes())
     }
@@ -68,7 +68,7 @@ impl<'a> LevelDetector<'a> {
         pairs.filter_map(|(name, value)| Some((self.rank(name)?, value))).min_by_key(|(rank, _)| *rank).map(|(_, value)| value)
     }
 
-    /// The level that the line itself tells: by a field of a JSON object or of logfmt pairs, else by the first word that is a level.
+    /// Detects the level from the line: from a JSON or logfmt field, or else from the first word that names a level.
     ///
     /// Cost: about one pass over the line; nothing is allocated.
     pub fn of_line(&self, line: &[u8]) -> Level {
@@ -96,7 +96,7 @@ pub fn parse(text: &[u8]) -> Option<Level> {
     }
 }
 
-/// `text` in its normal spelling, or as it is where it is none of the levels.
+/// The canonical spelling of a level, or `text` unchanged if it is not a known level.
 pub fn normalise(text: &[u8]) -> &[u8] {
     parse(text).map_or(text, |level| level.as_str().as_bytes())
 }

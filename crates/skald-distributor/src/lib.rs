@@ -1,8 +1,8 @@
 //! The distributor takes pushes over HTTP and keeps nothing on disk.
 //!
-//! A push is read into memory within bounds (`body`), decoded (`json`, `protobuf`, `otlp`) straight into the columns of its streams, entry by
-//! entry checked against the tenant's limits, normalised and given its level (`intake`), checked against the tenant's rate, and handed to the
-//! ingester, which answers once it is durable. Entries that limits refuse cost only themselves; labels that cannot be read refuse the whole push.
+//! A push is read into bounded memory (`body`) and decoded (`json`, `protobuf`, `otlp`) straight into per-stream columns. Each entry is
+//! checked against the tenant's limits, normalised and given a level (`intake`). The push is then rate limited and sent to the ingester,
+//! which responds once it is durable. An entry refused by limits does not affect the others, but unparsable labels fail the whole push.
 
 mod body;
 mod distributor;

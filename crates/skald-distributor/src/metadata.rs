@@ -1,4 +1,4 @@
-//! Structured metadata on its way from an entry into columns.
+//! Converts entries' structured metadata into columns.
 
 use crate::level;
 use rustc_hash::FxHashMap;
@@ -6,7 +6,7 @@ use skald_model::{Column, ColumnBuilder, Level};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Why a metadata name cannot be made into one that queries can say.
+/// Why a metadata name cannot be normalised into a valid label name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum MetadataNameError {
     #[error("label name is empty")]
@@ -19,7 +19,7 @@ pub enum MetadataNameError {
     },
 }
 
-/// A name that queries can say: each run of bytes other than letters and digits becomes one `_`, a digit at the beginning gets `key_` before it.
+/// Normalises a name for use in queries. Each run of non-alphanumeric bytes becomes one `_`, and a leading digit gets the prefix `key_`.
 /// `__x__` keeps its double underscores.
 ///
 /// # Errors
@@ -57,7 +57,7 @@ pub fn normalise_name(name: &[u8]) -> Result<Cow<'_, str>, MetadataNameError> {
     Ok(Cow::Owned(out))
 }
 
-/// A value that is text: each byte that is no UTF-8, and each character that stands for such, becomes a blank.
+/// Replaces each invalid UTF-8 byte and each U+FFFD with a space.
 pub fn clean_value(value: &[u8]) -> Cow<'_, [u8]> {
     const REPLACEMENT: &str = "\u{fffd}";
     if value.is_ascii() {
@@ -77,44 +77,42 @@ pub fn clean_value(value: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// The pairs of one entry as pushed, kept only as far as they may be many.
+/// One entry's metadata pairs as pushed, kept up to the count limit.
 #[derive(Debug, Default)]
 pub struct Pairs<'a> {
     list: Vec<(&'a [u8], &'a [u8])>,
     len_max: usize,
-    /// How many there are, more than were kept included.
+    /// Total number of pairs, including those not kept.
     pub count: usize,
-    /// Bytes of names and values, `detected_level` left out.
+    /// Bytes of names and values, excluding `detected_level`.
     pub bytes: usize,
 }
 
 impl<'a> Pairs<'a> {
-    /// Room for the pairs of entries that may have `len_max` of them; of those beyond only number and size are kept.
+    /// Keeps up to `len_max` pairs. Further ones only add to the count and size.
     pub fn new(len_max: usize) -> Self {
         Pairs { len_max, ..Pairs::default() }
     }
 
-    /// Forgets the pairs.
     pub fn clear(&mut self) {
         self.list.clear();
         (self.count, self.bytes) = (0, 0);
     }
 
-    /// Counts pairs of `bytes` that are not kept, because the entry has too many or too large ones without them.
+    /// Counts pairs that are not kept because the entry is already over its limits.
     pub fn count_more(&mut self, count: usize, bytes: usize) {
         self.count += count;
         self.bytes += bytes;
     }
 
-    /// No pairs, in the memory of these.
+    /// Returns an empty list that reuses this allocation.
     pub fn reuse<'b>(self) -> Pairs<'b> {
-        // Collecting as many elements of the same size keeps the allocation.
+        // Collecting into elements of the same size reuses the allocation.
         let mut list: Vec<(&'b [u8], &'b [u8])> = self.list.into_iter().map(|_| (&[][..], &[][..])).collect();
         list.clear();
         Pairs { list, len_max: self.len_max, count: 0, bytes: 0 }
     }
 
-    /// Adds a pair.
     pub fn push(&mut self, name: &'a [u8], value: &'a [u8]) {
         self.count += 1;
         if name != Level::METADATA_NAME.as_bytes() {
@@ -126,23 +124,23 @@ impl<'a> Pairs<'a> {
     }
 }
 
-/// Most metadata names, as pushed, that the entries of one stream may have in one push.
+/// Maximum distinct metadata names per stream in one push, before normalisation.
 pub const NAMES_MAX: usize = 1024;
 
 /// Metadata of one stream's rows.
 #[derive(Default)]
 pub struct MetadataColumns {
     columns: Vec<MetadataColumn>,
-    /// Columns by names as they were pushed.
+    /// Columns by original name.
     by_name: FxHashMap<Box<[u8]>, Slot>,
     /// Names of the last entry: the next one usually has the same in the same order.
     last: Vec<(Box<[u8]>, Slot)>,
-    /// Scratch: columns of the entry at hand, and its pairs' place.
+    /// Scratch space: the column and index of each pair in the current entry.
     resolved: Vec<(Slot, usize)>,
     order: Order,
 }
 
-/// Which of several values for one name counts.
+/// Which value wins if a name is repeated.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Order {
     /// The last whose name was rewritten, else the last.
@@ -163,7 +161,7 @@ enum Tells {
     Nothing,
     /// It is the level.
     Level,
-    /// A field of the list, at this place.
+    /// A configured level field, with its rank.
     Field(usize),
     Severity,
 }
@@ -183,11 +181,11 @@ impl Tells {
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     column: u32,
-    /// The name had to be changed; such a value wins over one whose name was right.
+    /// Normalisation changed the name. Such a value wins over one whose name was already valid.
     rewritten: bool,
 }
 
-/// Why an entry's metadata were not taken.
+/// Why an entry's metadata was rejected.
 #[derive(Debug)]
 pub enum MetadataError {
     /// A name cannot be used.
@@ -196,20 +194,18 @@ pub enum MetadataError {
     TooManyNames,
 }
 
-/// What metadata tell of an entry's level.
+/// An entry's level according to its metadata.
 pub enum MetadataLevel<'a> {
-    /// Pushed as `detected_level`; nothing is to be found out.
+    /// Pushed as `detected_level`, so no detection is needed.
     Pushed,
-    /// A field of the list, or `severity_number`, tells it.
+    /// From a configured level field or `severity_number`.
     Known(Level),
-    /// A field of the list has a value that is none of the levels.
+    /// A configured level field has a value that is not a known level.
     Verbatim(Cow<'a, [u8]>),
-    /// Nothing.
     None,
 }
 
 impl MetadataColumns {
-    /// No columns.
     pub fn new(order: Order) -> Self {
         MetadataColumns { order, ..MetadataColumns::default() }
     }
@@ -219,17 +215,17 @@ impl MetadataColumns {
         self.columns.len()
     }
 
-    /// Number of names as they were pushed.
+    /// Number of distinct names before normalisation.
     pub fn names_len(&self) -> usize {
         self.by_name.len()
     }
 
-    /// Sets the metadata of `row`; `levels` says what to look for, `None` where levels are left alone.
+    /// Sets the metadata of `row`. `levels` is `None` if level detection is off.
     ///
-    /// Of two values for one name [`Order`] says which wins; empty ones vanish.
+    /// [`Order`] decides between values with the same name. Empty values are dropped.
     ///
     /// # Errors
-    /// See [`MetadataError`]; nothing of the entry was taken then.
+    /// See [`MetadataError`]. None of the entry's metadata is stored.
     pub fn set<'a>(
         &mut self,
         row: usize,
@@ -290,7 +286,7 @@ impl MetadataColumns {
         if self.resolved.is_sorted_by(|(one, _), (next, _)| one.column < next.column) {
             return Ok(());
         }
-        // In the order of columns, and among those of one column the winner last.
+        // Sort by column, with each column's winner last.
         self.resolved.sort_unstable_by_key(|(slot, at)| (slot.column, slot.rewritten, *at));
         let mut keep = 0;
         for i in 0..self.resolved.len() {

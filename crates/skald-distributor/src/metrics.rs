@@ -9,20 +9,17 @@ use skald_model::TenantId;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 
-/// Labels of a tenant's metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OfTenant {
     tenant: String,
 }
 
-/// Labels of what a tenant sent.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OfFormat {
     tenant: String,
     format: &'static str,
 }
 
-/// Labels of what was discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OfDiscard {
     reason: &'static str,
@@ -30,20 +27,17 @@ pub struct OfDiscard {
     format: &'static str,
 }
 
-/// Labels of what was changed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OfReason {
     reason: &'static str,
     tenant: String,
 }
 
-/// Labels of answers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OfStatus {
     status_code: u16,
 }
 
-/// Metrics of the distributor.
 pub struct Metrics {
     bytes_received: Family<OfFormat, Counter>,
     lines_received: Family<OfFormat, Counter>,
@@ -54,7 +48,7 @@ pub struct Metrics {
     mutated_bytes: Family<OfReason, Counter>,
     push_duration: Family<OfStatus, Histogram>,
     rate_limiter_fill: Family<OfTenant, Gauge<f64, AtomicU64>>,
-    /// Bytes of pushes being worked on.
+    /// Bytes of pushes in flight.
     pub inflight_bytes: Gauge,
     tenants: Mutex<BTreeSet<String>>,
 }
@@ -81,7 +75,7 @@ impl Amount {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them; the registry gives the prefix `skald`.
+    /// The registry supplies the `skald` prefix.
     pub fn new(registry: &mut Registry) -> Self {
         let metrics = Metrics {
             bytes_received: Family::default(),
@@ -130,14 +124,14 @@ impl Metrics {
         self.metadata_bytes_received.get_or_create(&label).inc_by(metadata_bytes as u64);
     }
 
-    /// Counts what was refused of what came in a format.
+    /// Counts refused entries.
     pub fn discarded(&self, tenant: &TenantId, format: &'static str, reason: &'static str, amount: Amount) {
         let label = OfDiscard { reason, tenant: self.of_tenant(tenant).tenant, format };
         self.discarded_samples.get_or_create(&label).inc_by(amount.entries as u64);
         self.discarded_bytes.get_or_create(&label).inc_by(amount.bytes as u64);
     }
 
-    /// Counts lines that were cut.
+    /// Counts truncated lines.
     pub fn truncated(&self, tenant: &TenantId, amount: Amount) {
         let label = self.of_reason(tenant, "line_too_long");
         self.mutated_samples.get_or_create(&label).inc_by(amount.entries as u64);
@@ -149,7 +143,7 @@ impl Metrics {
         self.rate_limiter_fill.get_or_create(&self.of_tenant(tenant)).set(fill);
     }
 
-    /// Counts an answer.
+    /// Records a response's status and duration.
     pub fn answered(&self, status_code: u16, seconds: f64) {
         self.push_duration.get_or_create(&OfStatus { status_code }).observe(seconds);
     }

@@ -4,7 +4,7 @@ use skald_config::Limits;
 use skald_model::TenantId;
 use std::time::Duration;
 
-/// A token bucket per tenant, a token a byte.
+/// A token bucket per tenant, with one token per byte.
 #[derive(Default)]
 pub struct RateLimiter {
     buckets: Mutex<Buckets>,
@@ -13,7 +13,7 @@ pub struct RateLimiter {
 #[derive(Default)]
 struct Buckets {
     by_tenant: FxHashMap<TenantId, Bucket>,
-    /// Buckets that are full again are dropped when there are this many.
+    /// Bucket count at which full buckets are dropped.
     sweep_at: usize,
 }
 
@@ -21,19 +21,20 @@ struct Buckets {
 struct Bucket {
     missing: f64,
     at: Duration,
-    /// Tokens a second when it was used last, by which the sweep tells whether it is full.
+    /// Tokens per second at the last use, so that the sweep can tell whether it has refilled.
     rate: f64,
 }
 
 const SWEEP_MIN: usize = 1024;
 
 impl RateLimiter {
-    /// Takes `bytes` tokens, or none where that many are not there. Gives the part of the bucket, 0 to 1, that is used then.
+    /// Takes `bytes` tokens, all or none. Returns the used fraction of the bucket, from 0 to 1.
     ///
-    /// The bucket holds a burst and is filled at the rate of `limits`; more than a burst never passes. `now` is monotonic time.
+    /// The bucket holds one burst and refills at the rate in `limits`, so a push larger than the burst always fails. `now` is monotonic
+    /// time.
     ///
     /// # Errors
-    /// [`RateExceeded`] when the tokens are not there; none were taken.
+    /// [`RateExceeded`] when there are too few tokens; none were taken.
     pub fn take(&self, tenant: &TenantId, bytes: usize, limits: &Limits, now: Duration) -> Result<f64, RateExceeded> {
         let (rate, burst) = (bytes_per_second(limits), limits.ingestion_burst_size_mb * MIB);
         let mut buckets = self.buckets.lock();
@@ -52,7 +53,7 @@ impl RateLimiter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RateExceeded;
 
-/// Bytes a second that a tenant may push.
+/// A tenant's ingestion rate limit.
 pub fn bytes_per_second(limits: &Limits) -> f64 {
     limits.ingestion_rate_mb * MIB
 }
@@ -66,7 +67,7 @@ impl Bucket {
 }
 
 impl Buckets {
-    /// Forgets buckets that are full, which say no more than none.
+    /// Drops full buckets, which are equivalent to missing ones.
     fn sweep(&mut self, now: Duration) {
         if self.by_tenant.len() >= self.sweep_at.max(SWEEP_MIN) {
             self.by_tenant.retain(|_, bucket| bucket.missing_at(now, bucket.rate) > 0.0);

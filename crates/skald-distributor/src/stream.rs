@@ -2,11 +2,10 @@ use crate::level::LevelDetector;
 use crate::metadata::{MetadataColumns, MetadataLevel, Order};
 use skald_model::{ColumnBuilder, Labels, Level, Rows, StreamRows, Timestamp};
 
-/// Rows of one stream while they come.
+/// Accumulates the rows of one stream.
 pub struct StreamBuilder {
-    /// The stream.
     pub labels: Labels,
-    /// The level that the labels tell.
+    /// The level from the labels, if any.
     level: Option<Box<[u8]>>,
     timestamps: Vec<i64>,
     line_ends: Vec<u32>,
@@ -19,7 +18,7 @@ pub struct StreamBuilder {
 }
 
 impl StreamBuilder {
-    /// A stream without rows; `level` is what its labels tell, `order` which of several values for a metadata name counts.
+    /// An empty stream. `level` comes from its labels, and `order` resolves repeated metadata names.
     pub fn new(labels: Labels, level: Option<Box<[u8]>>, order: Order) -> Self {
         StreamBuilder {
             labels,
@@ -33,7 +32,7 @@ impl StreamBuilder {
         }
     }
 
-    /// Room for that much more.
+    /// Reserves additional capacity.
     pub fn reserve(&mut self, entries: usize, line_bytes: usize) {
         self.timestamps.reserve(entries);
         self.line_ends.reserve(entries);
@@ -45,7 +44,7 @@ impl StreamBuilder {
         self.timestamps.len()
     }
 
-    /// Whether lines may grow by `bytes`: their bounds are 32 bits wide.
+    /// Whether `bytes` more fit within the 32-bit line offsets.
     pub fn has_room(&self, bytes: usize) -> bool {
         self.lines.len() + bytes <= u32::MAX as usize
     }
@@ -55,7 +54,8 @@ impl StreamBuilder {
         &self.lines[start..]
     }
 
-    /// Adds a row of `line` and `tail`. A timestamp that is that of the row before, whose line differs, becomes 1 ns later than it on request.
+    /// Adds a row with `line` followed by `tail`. With `increment_duplicate`, a row with the previous row's timestamp but a different line
+    /// is moved 1 ns after it.
     #[inline]
     pub fn push(&mut self, timestamp: Timestamp, line: &[u8], tail: &str, increment_duplicate: bool) {
         let mut at = timestamp.0;

@@ -1,4 +1,4 @@
-//! A distributor with an ingester that remembers, for tests.
+//! A distributor with a recording ingester, for tests.
 
 use crate::Distributor;
 use axum::body::{Body, to_bytes};
@@ -110,7 +110,7 @@ impl Server {
         assert!(self.metrics().lines().any(|found| found == line), "{line} in {}", self.metrics());
     }
 
-    /// What was stored since the last look, a line a row: labels, seconds since [`NOW`], line, metadata.
+    /// The rows stored since the last call, one string each: labels, seconds since [`NOW`], line, metadata.
     pub fn stored(&self) -> Vec<String> {
         self.ingester.take_streams().iter().flat_map(show).collect()
     }

@@ -1,4 +1,4 @@
-//! What limits say to a stream or an entry: reasons and texts.
+//! Validates streams and entries against limits, and words the refusals.
 
 use crate::identity::{Identity, SERVICE_NAME, pairs_text};
 use crate::metadata::{MetadataNameError, NAMES_MAX, Pairs};
@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use skald_config::Limits;
 use skald_model::{Labels, TenantId, Timestamp};
 
-/// Why a stream was refused: the reason that metrics name, and the text for the client.
+/// Why a stream was refused: the reason for metrics and the message for the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refused {
     pub reason: &'static str,
@@ -18,10 +18,10 @@ fn refused(reason: &'static str, message: String) -> Result<(), Refused> {
     Err(Refused { reason, message })
 }
 
-/// Checks a stream's labels: number, then lengths and repetition label by label.
+/// Checks a stream's label count, then each label's lengths and uniqueness.
 ///
 /// # Errors
-/// The first thing that is wrong.
+/// The first violation found.
 pub fn check_labels(identity: &Identity, limits: &Limits) -> Result<(), Refused> {
     match identity {
         Identity::Stream(labels) => check_pairs(labels.iter(), None, limits, || labels.to_string()),
@@ -65,7 +65,7 @@ fn check_pairs<'a>(
     Ok(())
 }
 
-/// Checks that a stream has the labels that the tenant asks for.
+/// Checks that a stream has the tenant's enforced labels.
 ///
 /// # Errors
 /// When some are missing.
@@ -81,7 +81,7 @@ pub fn check_enforced(labels: &Labels, tenant: &TenantId, limits: &Limits) -> Re
     )
 }
 
-/// When an entry may have happened.
+/// The range of accepted timestamps.
 #[derive(Debug, Clone, Copy)]
 pub struct Window {
     oldest: Timestamp,
@@ -89,19 +89,19 @@ pub struct Window {
 }
 
 impl Window {
-    /// By the limits at `now`; backfill may be of any age.
+    /// The window under `limits` at `now`. Backfill may be of any age.
     pub fn new(limits: &Limits, now: Timestamp, is_backfill: bool) -> Self {
         let oldest = if limits.reject_old_samples && !is_backfill { now.minus(limits.reject_old_samples_max_age) } else { Timestamp::MIN };
         Window { oldest, newest: now.plus(limits.creation_grace_period) }
     }
 }
 
-/// What limits say against an entry. A push may have millions of such entries, so that this is cheap and only becomes text where that is told.
+/// The limit that an entry violates. A push may have millions of these, so they are cheap and are only formatted if reported.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Fault {
-    /// Happened too long ago, in this second.
+    /// The timestamp in seconds.
     TooOld(i64),
-    /// Is to happen, in this second.
+    /// The timestamp in seconds.
     TooNew(i64),
     /// Bytes of the line.
     LineTooLong(usize),
@@ -111,16 +111,16 @@ pub enum Fault {
     MetadataTooLarge(usize),
     /// Number of metadata pairs.
     MetadataTooMany(usize),
-    /// The entry would give its stream more metadata names than columns are kept for.
+    /// The entry would exceed its stream's limit on distinct metadata names.
     TooManyNames,
-    /// A metadata name that no query could say.
+    /// A metadata name that cannot be normalised.
     BadName(MetadataNameError),
 }
 
 /// Checks an entry: age, line, metadata.
 ///
 /// # Errors
-/// The first thing that is wrong.
+/// The first violation found.
 #[inline]
 pub fn check_entry(timestamp: Timestamp, line_len: usize, pairs: &Pairs<'_>, window: Window, limits: &Limits) -> Result<(), Fault> {
     let line_max = limits.max_line_size.0;
@@ -134,7 +134,7 @@ pub fn check_entry(timestamp: Timestamp, line_len: usize, pairs: &Pairs<'_>, win
     if fine { Ok(()) } else { Err(fault(timestamp, line_len, pairs, window, limits)) }
 }
 
-/// What [`check_entry`] found.
+/// Works out why [`check_entry`] failed.
 #[cold]
 fn fault(timestamp: Timestamp, line_len: usize, pairs: &Pairs<'_>, window: Window, limits: &Limits) -> Fault {
     let line_max = limits.max_line_size.0;
@@ -154,7 +154,7 @@ fn fault(timestamp: Timestamp, line_len: usize, pairs: &Pairs<'_>, window: Windo
 }
 
 impl Fault {
-    /// The reason that metrics name.
+    /// The `reason` label of metrics.
     pub fn reason(&self) -> &'static str {
         match self {
             Fault::TooOld(_) => "greater_than_max_sample_age",
@@ -167,7 +167,7 @@ impl Fault {
         }
     }
 
-    /// The text for the client, about entries of the stream of `labels`.
+    /// The message for the client, for entries of the stream with `labels`.
     pub fn text(&self, labels: &Labels, window: Window, limits: &Limits) -> String {
         match self {
             Fault::TooOld(at) => {
@@ -210,15 +210,15 @@ fn rfc3339(seconds: i64) -> String {
     at.to_zoned(TimeZone::UTC).strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// Until when a tenant may not push.
+/// The response for a tenant whose ingestion is blocked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Blocked {
-    /// Status to answer; 200 stands for silence.
+    /// The response status. 200 means drop silently.
     pub status: u16,
     pub message: String,
 }
 
-/// Whether the tenant may not push at `now`. A time that cannot be read blocks nothing: it is checked with the configuration.
+/// Whether the tenant is blocked at `now`. An unparsable time blocks nothing; configuration validation catches it.
 pub fn blocked(tenant: &TenantId, limits: &Limits, now: Timestamp) -> Option<Blocked> {
     let until = limits.block_ingestion_until.as_ref()?.parse::<jiff::Timestamp>().ok()?;
     let nanos = i64::try_from(until.as_nanosecond()).unwrap_or(if until.as_second() < 0 { i64::MIN } else { i64::MAX });
@@ -228,22 +228,22 @@ pub fn blocked(tenant: &TenantId, limits: &Limits, now: Timestamp) -> Option<Blo
     (now < Timestamp(nanos)).then_some(Blocked { status, message })
 }
 
-/// What was refused in one push, for its answer: distinct texts and how often each came.
+/// The distinct refusal messages of one push, with counts, for its response.
 #[derive(Debug, Default)]
 pub struct Refusals {
     messages: Vec<(String, usize)>,
-    /// Where the texts about streams stand.
+    /// Index into `messages` of each stream-level message.
     of_streams: FxHashMap<String, usize>,
-    /// Where the text about a stream's entries with one fault stands.
+    /// Index into `messages` for each stream and entry fault.
     of_entries: FxHashMap<(usize, Fault), usize>,
     more: usize,
 }
 
-/// Distinct texts that an answer has at most.
+/// Maximum distinct messages per response.
 const MESSAGES_MAX: usize = 64;
 
 impl Refusals {
-    /// Adds a text about a stream; once there are too many, others are only counted.
+    /// Adds a message about a stream. Beyond the limit, new messages are only counted.
     pub fn add(&mut self, message: String) {
         if let Some(at) = self.of_streams.get(&message) {
             self.messages[*at].1 += 1;
@@ -255,7 +255,7 @@ impl Refusals {
         }
     }
 
-    /// Adds an entry of a stream. Only the first with its fault makes a `text`, and only while there are not too many.
+    /// Adds a refused entry. Calls `text` only for the stream's first entry with this fault, and only below the message limit.
     pub fn add_entry(&mut self, stream: usize, fault: Fault, text: impl FnOnce(&Fault) -> String) {
         let key = (stream, fault);
         if let Some(at) = self.of_entries.get(&key) {
@@ -268,7 +268,7 @@ impl Refusals {
         }
     }
 
-    /// The answer, `None` when nothing was refused.
+    /// The response text, or `None` if nothing was refused.
     pub fn into_text(self) -> Option<String> {
         if let [(message, 1)] = &self.messages[..]
             && self.more == 0

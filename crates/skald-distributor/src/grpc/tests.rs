@@ -121,7 +121,7 @@ fn what_may_come_again_says_when() {
     }
 }
 
-/// When the status says to come again.
+/// The retry delay in a status.
 fn pause(status: &Status) -> Option<Duration> {
     status.get_details_retry_info().and_then(|info| info.retry_delay)
 }

@@ -1,7 +1,7 @@
 use super::Fields;
 use memchr::{memchr, memchr2, memchr3};
 
-/// Whether the first and last bytes that are no blanks are curly brackets.
+/// Whether the trimmed line starts and ends with braces.
 pub(super) fn looks_like_object(line: &[u8]) -> bool {
     let line = line.trim_ascii();
     line.len() >= 2 && line[0] == b'{' && line[line.len() - 1] == b'}'
@@ -9,8 +9,7 @@ pub(super) fn looks_like_object(line: &[u8]) -> bool {
 
 /// The first string, in the order of the document, whose key is one of `fields`, in objects nested at most `depth_max` deep.
 ///
-/// What is malformed ends the search. Objects inside arrays are not searched. No recursion: all parents of what is searched
-/// are objects, so that their number is all there is to know.
+/// Stops at malformed input. Objects inside arrays are not searched, so all ancestors are objects and a depth counter replaces recursion.
 pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>, depth_max: usize) -> Option<&'a [u8]> {
     let mut cursor = Cursor { line, at: 0 };
     cursor.skip_blanks();
@@ -68,7 +67,7 @@ impl<'a> Cursor<'a> {
         self.line.get(self.at).copied()
     }
 
-    /// Moves behind the colon, to the first byte of the value.
+    /// Moves past the colon to the first byte of the value.
     #[inline]
     fn skip_to_value(&mut self) -> Option<u8> {
         self.skip_blanks();
@@ -80,14 +79,14 @@ impl<'a> Cursor<'a> {
         self.line.get(self.at).copied()
     }
 
-    /// What stands between the quotes at the cursor, escapes as they are; moves behind the closing one.
+    /// Returns the string at the cursor without unescaping it, and moves past the closing quote.
     #[inline]
     fn string(&mut self) -> Option<&'a [u8]> {
         let start = self.at + 1;
         let mut at = start;
         loop {
             at += memchr(b'"', self.line.get(at..)?)?;
-            // A quote is a part of the string when an odd number of backslashes stands before it.
+            // A quote is escaped if an odd number of backslashes precedes it.
             let backslashes = self.line[start..at].iter().rev().take_while(|byte| **byte == b'\\').count();
             if backslashes % 2 == 0 {
                 self.at = at + 1;
@@ -97,7 +96,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Moves behind the object or array at the cursor.
+    /// Skips the object or array at the cursor.
     fn skip_nested(&mut self) -> Option<()> {
         let (open, close) = if self.line[self.at] == b'{' { (b'{', b'}') } else { (b'[', b']') };
         let mut depth = 0usize;

@@ -1,7 +1,7 @@
 use super::Fields;
 use memchr::{memchr, memchr2};
 
-/// The value of the best of `fields`, whatever the case of its key, among the `key=value` pairs of a line; of equal ones the first.
+/// The value of the highest-ranked of `fields` among a line's `key=value` pairs. Keys ignore case, and the first wins a tie.
 ///
 /// Goes from one `=` to the next and looks back for the key, so that words without a value cost next to nothing.
 pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>) -> Option<&'a [u8]> {
@@ -21,8 +21,8 @@ pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>) -> Option<&'a [u8]> 
     best.map(|(_, start)| value_at(line, start))
 }
 
-/// The key that ends at `equals`: it begins after a blank or with the line. None when it is longer than `len_max`, or stands inside the value
-/// that began at `floor`.
+/// The key that ends at `equals` and starts after whitespace or at the start of the line. `None` if it is longer than `len_max` or is
+/// inside the value that began at `floor`.
 #[inline]
 fn key_before(line: &[u8], floor: usize, equals: usize, len_max: usize) -> Option<&[u8]> {
     let key = line[floor..equals].iter().rev().take(len_max + 1).take_while(|byte| **byte > b' ').count();
@@ -31,7 +31,7 @@ fn key_before(line: &[u8], floor: usize, equals: usize, len_max: usize) -> Optio
     (begins && key > 0).then(|| &line[start..equals])
 }
 
-/// Where to look for the next `=`: behind a value in quotes. A value without quotes may be searched: what stands in it is no key.
+/// Where to resume the search for `=`. Skips a quoted value. An unquoted one is safe to search, since nothing in it counts as a key.
 #[inline]
 fn skip_quoted(line: &[u8], start: usize) -> usize {
     if line.get(start) == Some(&b'"') { closing_quote(line, start).map_or(line.len(), |end| end + 1) } else { start }
@@ -48,8 +48,7 @@ fn closing_quote(line: &[u8], start: usize) -> Option<usize> {
     }
 }
 
-/// The value that begins at `start`; of a long one no more than the beginning. Nothing where the closing quote is missing: what was meant
-/// as the value cannot be told from what follows.
+/// The value at `start`, or just a prefix if it is long. Empty if the closing quote is missing, since its end is then unknown.
 fn value_at(line: &[u8], start: usize) -> &[u8] {
     if line.get(start) == Some(&b'"') {
         return closing_quote(line, start).map_or(&[], |end| &line[start + 1..end]);
@@ -58,5 +57,5 @@ fn value_at(line: &[u8], start: usize) -> &[u8] {
     longest.iter().position(|byte| *byte <= b' ').map_or(longest, |len| &longest[..len])
 }
 
-/// Longer than any spelling of a level: of a longer value no more is looked at.
+/// Longer than any spelling of a level, so the rest of a value can be ignored.
 const LEVEL_LEN_MAX: usize = 16;

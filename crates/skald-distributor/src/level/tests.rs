@@ -126,7 +126,7 @@ fn the_best_field_wins_among_pairs() {
     assert_eq!(detector.best([("x", "c")].into_iter()), None);
 }
 
-/// The rule in its plainest words.
+/// A naive reference implementation.
 fn first_word(line: &str) -> Level {
     let lower = line.to_ascii_lowercase();
     let bounded = |start: usize, word: &str| {

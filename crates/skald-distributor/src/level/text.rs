@@ -2,7 +2,7 @@ use aho_corasick::packed::{Config, MatchKind, Searcher};
 use skald_model::Level;
 use std::sync::LazyLock;
 
-/// Words that tell a level. Where one begins with another, the longer comes first.
+/// Words that name a level. If one is a prefix of another, the longer comes first.
 const WORDS: [(&str, Level); 9] = [
     ("info", Level::Info),
     ("error", Level::Error),
@@ -15,7 +15,7 @@ const WORDS: [(&str, Level); 9] = [
     ("critical", Level::Critical),
 ];
 
-/// The level of the first such word that stands by itself, in any case.
+/// The level of the first whole word in `WORDS`, ignoring case.
 pub(super) fn find(line: &[u8]) -> Level {
     let mut at = 0;
     while let Some(start) = next_candidate(line, at) {
@@ -37,9 +37,9 @@ fn word_at(rest: &[u8]) -> Option<Level> {
     WORDS.iter().find(|(word, _)| stands(word)).map(|(_, level)| *level)
 }
 
-/// Where, from `at` on, the first three letters of one of the words stand next.
+/// The next position from `at` that starts with the first three letters of a level word.
 ///
-/// Vector instructions look for all spellings of these seven beginnings at once. Where the processor has none, a plain loop does.
+/// Uses SIMD to search for all case variants of the seven prefixes at once, with a scalar fallback.
 #[inline]
 fn next_candidate(line: &[u8], at: usize) -> Option<usize> {
     match &*BEGINNINGS {

@@ -40,7 +40,7 @@ fn values_become_text() {
     check(b"a\xff\xfeb\xe2\x82", "a  b  ");
 }
 
-/// Entries of `name=value` pairs, and what their rows have in the end, with what is told of the level.
+/// Checks the resulting rows and levels for entries of `name=value` pairs.
 #[track_caller]
 fn check(entries: &[&[(&str, &str)]], want: &[&str]) {
     let limits = Limits::default();

@@ -1,18 +1,18 @@
-//! Messages that answers are made of.
+//! OTLP response messages.
 
 use prost::Message;
 
-/// `google.rpc.Status`, of which answers over HTTP have the text alone.
+/// `google.rpc.Status`. Our HTTP responses set only the message.
 #[derive(Clone, PartialEq, Message)]
 pub struct RpcStatus {
     #[prost(string, tag = "2")]
     pub message: String,
 }
 
-/// `ExportLogsServiceResponse`: what an export that was taken is answered with.
+/// `ExportLogsServiceResponse`: the response to an accepted export.
 #[derive(Clone, PartialEq, Message)]
 pub struct Exported {
-    /// What was not taken; absent when all was.
+    /// Absent if all records were accepted.
     #[prost(message, optional, tag = "1")]
     pub partial_success: Option<PartialSuccess>,
 }

@@ -8,7 +8,7 @@ use std::io::Write;
 /// Structured metadata of one resource, scope or record.
 pub struct Found<'b> {
     pairs: Vec<(Text<'b>, Text<'b>)>,
-    /// Texts that are not in the body as they are.
+    /// Strings that cannot be borrowed from the body.
     texts: Vec<u8>,
     kept_bytes: u64,
     /// Pairs that were not kept, and their bytes.
@@ -16,12 +16,12 @@ pub struct Found<'b> {
     bounds: Bounds,
 }
 
-/// How much is kept. An entry that has more is refused, so that only number and size of the rest matter.
+/// Limits on the metadata kept. An entry that exceeds them is refused, so only the count and size of the excess matter.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
-    /// Most pairs.
+    /// Maximum pairs.
     pub len_max: usize,
-    /// Most bytes of names and values.
+    /// Maximum bytes of names and values.
     pub bytes_max: u64,
     /// Longest text of one value.
     pub text_max: usize,
@@ -30,17 +30,15 @@ pub struct Bounds {
 #[derive(Debug, Clone, Copy)]
 enum Text<'b> {
     Body(&'b [u8]),
-    /// From and to, in the texts.
+    /// Start and end in `texts`.
     Own(usize, usize),
 }
 
 impl<'b> Found<'b> {
-    /// Nothing found yet.
     pub fn new(bounds: Bounds) -> Self {
         Found { pairs: Vec::new(), texts: Vec::new(), kept_bytes: 0, more: (0, 0), bounds }
     }
 
-    /// Forgets all.
     pub fn clear(&mut self) {
         self.pairs.clear();
         self.texts.clear();
@@ -52,12 +50,12 @@ impl<'b> Found<'b> {
         self.kept_bytes
     }
 
-    /// Bytes of texts that are not in the body as they are.
+    /// Bytes of strings not borrowed from the body.
     pub fn text_len(&self) -> usize {
         self.texts.len()
     }
 
-    /// Adds an attribute; a map becomes a pair for each value in it, their names joined by `_`.
+    /// Adds an attribute. A map is flattened into one pair per value, with keys joined by `_`.
     ///
     /// # Errors
     /// When it is malformed or nests too deeply.
@@ -106,7 +104,7 @@ impl<'b> Found<'b> {
         }
     }
 
-    /// Adds an id of `len` bytes as hexadecimal digits, unless it is no such or all 0.
+    /// Adds an id in hex, unless it is all zeros or not `len` bytes long.
     pub fn add_id(&mut self, name: &'static [u8], id: &[u8], len: usize) {
         if id.len() != len || id.iter().all(|byte| *byte == 0) {
             return;
@@ -120,7 +118,7 @@ impl<'b> Found<'b> {
         self.pairs.len() < self.bounds.len_max && self.kept_bytes <= self.bounds.bytes_max
     }
 
-    /// Keeps a pair, or counts it and takes its texts, which begin at `texts_from`, back.
+    /// Keeps a pair if there is room. Otherwise counts it and truncates `texts` back to `texts_from`.
     fn push(&mut self, name: Text<'b>, value: Text<'b>, texts_from: usize) {
         let is_counted = self.text(name) != Level::METADATA_NAME.as_bytes();
         let bytes = if is_counted { self.text(name).len() + self.text(value).len() } else { 0 };
@@ -140,7 +138,7 @@ impl<'b> Found<'b> {
         }
     }
 
-    /// Adds what was found to the pairs of an entry.
+    /// Appends the collected metadata to an entry's pairs.
     pub fn append_to<'p>(&'p self, pairs: &mut Pairs<'p>) {
         for (name, value) in &self.pairs {
             pairs.push(self.text(*name), self.text(*value));

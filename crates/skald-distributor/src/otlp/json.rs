@@ -1,7 +1,7 @@
-//! OTLP as JSON, written as protobuf without building anything in between.
+//! Transcodes OTLP JSON directly to protobuf.
 //!
-//! Names are lower camel case, or as the messages declare them; unknown ones are ignored, and `null` is as if nothing was said. 64-bit numbers may be texts,
-//! numbers of severities names, ids are hexadecimal digits, bytes base64.
+//! Field names may be in lower camel case or as declared in the schema. Unknown fields are ignored, and `null` means absent. 64-bit
+//! integers may be strings, and severity numbers may be names. Ids are hex and bytes are base64.
 
 use crate::error::PushFailure;
 use base64::Engine;
@@ -10,13 +10,13 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// At most this many bytes of protobuf for each of JSON: `{},` says a message, which takes a tag and five bytes of length.
+/// Maximum protobuf bytes per JSON byte. The worst case is `{},`, which becomes a tag and a five-byte length.
 pub const GROWTH_MAX: u64 = 2;
 
-/// The protobuf of a body.
+/// Converts a JSON body to protobuf.
 ///
 /// # Errors
-/// When it is no JSON, or not that of an export of logs.
+/// When the body is not a valid JSON logs export.
 pub fn to_protobuf(body: &[u8]) -> Result<Vec<u8>, PushFailure> {
     let mut out = Vec::with_capacity(body.len());
     let mut deserializer = serde_json::Deserializer::from_slice(body);
@@ -25,12 +25,12 @@ pub fn to_protobuf(body: &[u8]) -> Result<Vec<u8>, PushFailure> {
     Ok(out)
 }
 
-/// A message: its fields.
+/// A message's schema.
 struct Message(&'static [Field]);
 
 struct Field {
     name: &'static str,
-    /// As the message declares it.
+    /// The name as declared in the schema.
     declared: &'static str,
     number: u32,
     kind: Kind,
@@ -122,7 +122,7 @@ impl<'de> Visitor<'de> for Body<'_> {
     }
 }
 
-/// Finds the field of a name.
+/// Looks up a field by name.
 struct Key(&'static Message);
 
 impl<'de> DeserializeSeed<'de> for Key {
@@ -189,10 +189,10 @@ impl<'de> Visitor<'de> for List<'_> {
     }
 }
 
-/// Bytes of a length that is not known before: five, of which the last may be needless.
+/// Bytes reserved for a length that is not known yet. Short lengths are padded.
 const LEN_BYTES: usize = 5;
 
-/// Appends a message that `write` writes; nothing where it says nothing.
+/// Appends the nested message that `write` produces, or nothing if it produces none.
 fn nested<T: Said, E>(number: u32, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> Result<T, E>) -> Result<T, E> {
     let before = out.len();
     encode_key(number, WireType::LengthDelimited, out);
@@ -228,7 +228,7 @@ impl Said for Option<()> {
     }
 }
 
-/// Reads a value that is no message and appends its field.
+/// Reads a scalar value and appends its field.
 struct Scalar<'w>(&'static Field, &'w mut Vec<u8>);
 
 impl Scalar<'_> {

@@ -4,7 +4,7 @@ use crate::metadata::normalise_name;
 use crate::validate::Refused;
 use skald_proto::otlp::{AnyValue, Attribute};
 
-/// Labels that attributes become, by names that queries can say.
+/// Labels built from attributes, with normalised names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LabelSet {
     pairs: Vec<(String, String)>,
@@ -13,18 +13,16 @@ pub struct LabelSet {
     problem: Option<String>,
 }
 
-/// Most labels of attributes.
+/// Maximum labels from attributes.
 const LABELS_MAX: usize = 256;
-/// Most bytes of their names and values.
+/// Maximum bytes of their names and values.
 const LABELS_BYTES_MAX: usize = 1 << 20;
 
 impl LabelSet {
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty() && self.problem.is_none()
     }
 
-    /// Forgets all.
     pub fn clear(&mut self) {
         self.pairs.clear();
         (self.bytes, self.problem) = (0, None);
@@ -35,7 +33,7 @@ impl LabelSet {
         self.bytes
     }
 
-    /// Adds an attribute; a map becomes a label for each value in it, their names joined by `_`. A text has at most `text_max` bytes.
+    /// Adds an attribute. A map is flattened into one label per value, with keys joined by `_`. `text_max` limits a rendered value's size.
     ///
     /// # Errors
     /// When it is malformed, nests too deeply, or there are too many.
@@ -54,7 +52,7 @@ impl LabelSet {
         })
     }
 
-    /// Sets a label; of several values for one name the last counts.
+    /// Sets a label. The last value for a name wins.
     ///
     /// # Errors
     /// When there are too many.
@@ -79,7 +77,7 @@ impl LabelSet {
         }
     }
 
-    /// These labels, and `more` over them.
+    /// These labels merged with `more`, which takes precedence.
     pub fn with(&self, more: &LabelSet) -> LabelSet {
         let mut all = self.clone();
         more.pairs.iter().for_each(|(name, value)| all.replace(name, value));

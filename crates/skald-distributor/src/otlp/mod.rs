@@ -1,7 +1,7 @@
-//! OpenTelemetry logs: what becomes of resources, scopes and records.
+//! Maps OpenTelemetry resources, scopes and records to streams and entries.
 //!
-//! Some attributes become labels of the stream, the others structured metadata of the entry, by the tenant's rules. Everything is read in place
-//! ([`skald_proto::otlp`]); JSON is written as protobuf first ([`json`]), so that there is one reading of it.
+//! The tenant's rules decide which attributes become stream labels and which become structured metadata. Everything is read in place
+//! ([`skald_proto::otlp`]). JSON is first transcoded to protobuf ([`json`]), so there is only one reader.
 
 pub mod answer;
 mod found;
@@ -21,7 +21,7 @@ use skald_model::Timestamp;
 use skald_proto::otlp::{AnyValue, Attribute, LogRecord, ResourceLogs, ScopeLogs, read_export};
 use std::mem;
 
-/// Reads a body of JSON into `intake`; records without a time happened `now`.
+/// Reads a JSON body into `intake`. Records without a timestamp get `now`.
 ///
 /// # Errors
 /// When the body is malformed, or the intake refuses it as a whole.
@@ -30,7 +30,7 @@ pub fn read_json(body: &[u8], config: &DistributorConfig, now: Timestamp, intake
     read(&json::to_protobuf(body)?, config, now, intake)
 }
 
-/// Reads a body of protobuf into `intake`; records without a time happened `now`.
+/// Reads a protobuf body into `intake`. Records without a timestamp get `now`.
 ///
 /// # Errors
 /// When the body is malformed, or the intake refuses it as a whole.
@@ -47,17 +47,17 @@ struct Reader<'r, 'i, 'b> {
     resource: Found<'b>,
     scope: Found<'b>,
     record: Found<'b>,
-    /// Labels that the record at hand adds to those of its resource, and those of the stream that was begun last.
+    /// Labels that the current record adds to its resource's, and the same for the current stream.
     labels: LabelSet,
     begun: Option<LabelSet>,
-    /// A line that is not in the body as it is.
+    /// Buffer for a line that cannot be borrowed from the body.
     line: Vec<u8>,
     /// Memory for the pairs of an entry.
     pairs: Pairs<'static>,
     budget: Budget,
 }
 
-/// Bounds what a body may become: metadata of resource and scope is repeated for each record, and values are written as text.
+/// Limits how far a body can expand, since resource and scope metadata is repeated for each record and values are rendered as text.
 struct Budget {
     left: u64,
     max: u64,
@@ -65,7 +65,7 @@ struct Budget {
     pending: u64,
 }
 
-/// Bytes of texts between two reservations.
+/// Bytes of text to accumulate between reservations.
 const PENDING_MAX: u64 = 64 << 10;
 
 impl Budget {
@@ -205,7 +205,7 @@ impl<'r, 'i, 'b> Reader<'r, 'i, 'b> {
         Ok(())
     }
 
-    /// Begins the stream of the record at hand, unless it is that of the record before.
+    /// Begins the current record's stream, unless the previous record had the same one.
     fn begin_stream(&mut self, resource: &LabelSet, records_len: usize) -> Result<(), PushFailure> {
         if self.begun.as_ref() == Some(&self.labels) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Values as text: texts as they are, numbers in decimal, bytes in base64, lists and maps as compact JSON with sorted keys.
+//! Renders values as text: strings unchanged, numbers in decimal, bytes in base64, lists and maps as compact JSON with sorted keys.
 
 use crate::error::PushFailure;
 use base64::Engine;
@@ -8,26 +8,26 @@ use std::io::Write;
 
 /// How deep values may nest.
 const DEPTH_MAX: usize = 64;
-/// Most names of maps that are sorted at a time.
+/// Maximum map keys held for sorting at one time.
 const MEMBERS_MAX: usize = 1 << 16;
 
 fn too_deep() -> PushFailure {
     PushFailure::Decode(format!("values nest deeper than {DEPTH_MAX}"))
 }
 
-/// Name of a value that is no map.
+/// Name of a leaf value.
 #[derive(Debug, Clone, Copy)]
 pub enum Name<'b, 'p> {
     /// The key of the attribute itself.
     Key(&'b [u8]),
-    /// Keys on the way to it, joined by `_`.
+    /// The path of keys, joined by `_`.
     Path(&'p [u8]),
 }
 
-/// Calls `each` with every value of `attribute` that is no map: the attribute's own, or those within its map.
+/// Calls `each` for every non-map value in `attribute`, descending into maps.
 ///
 /// # Errors
-/// Those of `each`, and when the attribute is malformed or nests too deeply.
+/// When `each` fails, or the attribute is malformed or nests too deeply.
 pub fn for_each_leaf<'b>(
     attribute: Attribute<'b>,
     each: &mut impl FnMut(Name<'b, '_>, AnyValue<'b>) -> Result<(), PushFailure>,
@@ -62,7 +62,7 @@ fn descend<'b>(
 /// Appends `value` to `out`, at most `max` bytes of it.
 ///
 /// # Errors
-/// When it is malformed, nests too deeply or takes more.
+/// When the value is malformed, nests too deeply or exceeds `max`.
 pub fn write(value: AnyValue<'_>, out: &mut Vec<u8>, max: usize) -> Result<(), PushFailure> {
     match value {
         AnyValue::Empty => {}
@@ -96,7 +96,7 @@ fn double(number: f64, out: &mut Vec<u8>) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Writes JSON as Go does, but for letters that it escapes for HTML.
+/// Writes JSON as Go does, but without HTML escaping.
 struct Json<'o> {
     out: &'o mut Vec<u8>,
     end_max: usize,
@@ -140,7 +140,7 @@ impl Json<'_> {
         Ok(())
     }
 
-    /// Members in the order of their names; of several with one name the last.
+    /// Writes members sorted by name. For a repeated name, the last wins.
     fn map(&mut self, map: Map<'_>, depth_left: usize) -> Result<(), PushFailure> {
         let mut members = Vec::new();
         for attribute in map.attributes() {
@@ -181,7 +181,7 @@ impl Json<'_> {
     }
 }
 
-/// What JSON must escape, and the two letters that end lines for JavaScript.
+/// Escapes the characters that JSON requires, plus JavaScript's line terminators U+2028 and U+2029.
 fn escape(text: &str, out: &mut Vec<u8>) {
     let is_plain = |c: char| c >= ' ' && !matches!(c, '"' | '\\' | '\u{2028}' | '\u{2029}');
     let mut rest = text;
