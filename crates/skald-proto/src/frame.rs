@@ -5,7 +5,7 @@ use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, k
 use skald_model::{Column, ErrorKind, Labels, LabelsError, Rows, RowsError, TenantId, TenantIdError, Timestamp};
 use std::collections::HashSet;
 
-/// Why bytes are not a frame.
+/// Why a frame is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum FrameError {
     /// Not a protobuf message.
@@ -17,10 +17,10 @@ pub enum FrameError {
     /// The tenant is missing or not valid.
     #[error("frame has no valid tenant")]
     Tenant(#[source] TenantIdError),
-    /// Labels are not a set.
+    /// The labels do not form a valid label set.
     #[error("labels of stream {stream} are no label set")]
     Labels {
-        /// Its place in the frame.
+        /// Index in the frame.
         stream: usize,
         #[source]
         source: LabelsError,
@@ -28,23 +28,21 @@ pub enum FrameError {
     /// Columns do not fit together.
     #[error("columns of stream {stream} do not fit together")]
     Columns {
-        /// Its place in the frame.
+        /// Index in the frame.
         stream: usize,
         #[source]
         source: RowsError,
     },
-    /// Something that would break a promise of [`Rows`] or of a batch.
+    /// The data violates an invariant of [`Rows`] or of a batch.
     #[error("stream {stream}: {what}")]
     Invalid {
-        /// Its place in the frame.
+        /// Index in the frame.
         stream: usize,
-        /// What is wrong.
         what: &'static str,
     },
 }
 
 impl FrameError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Wire(_) | Self::Utf8(_) | Self::Tenant(_) | Self::Labels { .. } | Self::Columns { .. } | Self::Invalid { .. } => {
@@ -54,7 +52,7 @@ impl FrameError {
     }
 }
 
-/// The bytes of one tenant's rows; label sets come once each, and each has at least one row.
+/// Encodes one tenant's rows. Each label set must occur only once and have at least one row.
 ///
 /// Cost: one copy of the columns, and two passes over the lengths.
 pub fn encode_frame(tenant: &TenantId, streams: &[(Labels, &Rows)]) -> Vec<u8> {
@@ -70,7 +68,7 @@ pub fn encode_frame(tenant: &TenantId, streams: &[(Labels, &Rows)]) -> Vec<u8> {
     out
 }
 
-/// One stream as [`join_frame`] takes it. It has at least one row.
+/// Encodes one stream for [`join_frame`]. It must have at least one row.
 pub fn encode_stream(labels: &Labels, rows: &Rows) -> Vec<u8> {
     let size = StreamSize::of(labels, rows);
     let mut out = Vec::with_capacity(field_len(2, size.total));
@@ -79,7 +77,7 @@ pub fn encode_stream(labels: &Labels, rows: &Rows) -> Vec<u8> {
     out
 }
 
-/// The frame of streams that [`encode_stream`] made, for who needs several frames of the same streams. Cost: a copy of the bytes.
+/// Builds a frame from the output of [`encode_stream`], for callers that put the same streams in several frames. Costs one copy.
 pub fn join_frame<'a>(tenant: &TenantId, streams: impl Iterator<Item = &'a [u8]> + Clone) -> Vec<u8> {
     let total = field_len(1, tenant.as_str().len()) + streams.clone().map(<[u8]>::len).sum::<usize>();
     let mut out = Vec::with_capacity(total);
@@ -92,16 +90,16 @@ pub fn join_frame<'a>(tenant: &TenantId, streams: impl Iterator<Item = &'a [u8]>
 const OPENED_LEN: usize = 9;
 const OPENED: u32 = 3;
 
-/// Appends to a frame when the generation was opened in whose log it stands.
+/// Appends the opening time of the generation whose WAL holds this frame.
 pub fn put_opened(frame: &mut Vec<u8>, opened: Timestamp) {
     encode_key(OPENED, WireType::SixtyFourBit, frame);
     frame.extend_from_slice(&opened.0.to_le_bytes());
 }
 
-/// What [`put_opened`] appended; nothing in frames of older releases. Cost: a step for each stream.
+/// The time that [`put_opened`] appended, or `None` for frames from older releases. Linear in the number of streams.
 ///
 /// # Errors
-/// When the frame is no message.
+/// When the frame is not valid protobuf.
 pub fn opened_of(frame: &[u8]) -> Result<Option<Timestamp>, WireError> {
     let (mut opened, mut fields) = (None, Fields::new(frame));
     while let Some(field) = fields.next()? {
@@ -112,7 +110,7 @@ pub fn opened_of(frame: &[u8]) -> Result<Option<Timestamp>, WireError> {
     Ok(opened)
 }
 
-/// Encoded bytes of a stream and of the parts whose lengths come before them.
+/// Encoded sizes of a stream and of its length-prefixed parts.
 struct StreamSize {
     total: usize,
     line_lengths: usize,
@@ -140,7 +138,7 @@ impl StreamSize {
 
 impl ColumnSize {
     fn of(column: &Column) -> Self {
-        // The length of a row without a value is one byte.
+        // An empty value's length takes one byte.
         let (mut value_lengths, mut values) = (column.len(), 0);
         for (_, value) in column.present(0..column.len()) {
             value_lengths += encoded_len_varint(value.len() as u64) - 1;
@@ -180,7 +178,7 @@ fn put_stream(out: &mut Vec<u8>, labels: &Labels, rows: &Rows, size: &StreamSize
     }
 }
 
-/// A length for each row, nought for one without a value.
+/// Writes a length for each row, zero if it has no value.
 fn put_value_lengths(out: &mut Vec<u8>, column: &Column) {
     let mut next = 0;
     for (row, value) in column.present(0..column.len()) {
@@ -216,10 +214,10 @@ fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// The rows in a frame, and whose they are. What it takes in memory is a small multiple of `frame`.
+/// Decodes a frame's tenant and rows. Memory use is a small multiple of the frame's size.
 ///
 /// # Errors
-/// See [`FrameError`]; every promise of [`Rows`] is checked, so that hostile bytes cost only themselves.
+/// See [`FrameError`]. All invariants of [`Rows`] are checked, so malicious input fails only its own frame.
 pub fn decode_frame(frame: Bytes) -> Result<(TenantId, Vec<(Labels, Rows)>), FrameError> {
     let (mut tenant, mut streams, mut seen) = ("", Vec::new(), HashSet::new());
     let mut fields = Fields::new(&frame);
@@ -323,7 +321,7 @@ fn read_ends(mut packed: &[u8], bytes_len: usize, stream: usize, rows: usize) ->
     Ok(ends)
 }
 
-/// A name comes at most once pushed and once derived, and no row has it twice.
+/// Checks that each name has at most one pushed and one derived column, and that no row has a value in both.
 fn check_columns(columns: &[Column], stream: usize, rows: usize) -> Result<(), FrameError> {
     let mut sorted: Vec<&Column> = columns.iter().collect();
     sorted.sort_by_key(|column| (column.name().clone(), column.is_derived()));

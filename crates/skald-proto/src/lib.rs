@@ -1,10 +1,11 @@
 //! Messages on the wire and in the write-ahead log.
 //!
-//! - [`encode_frame`] and [`decode_frame`]: one tenant's validated rows as columns, the record of the write-ahead log and what
-//!   distributors send to ingesters. Written by hand over the generated message's layout, because it is mostly `memcpy` that way.
-//! - [`read_push`]: a Loki push read in place, without building messages: a small hostile body cannot become a large tree.
-//! - [`otlp`]: an export of OpenTelemetry logs read in place, for the same reason.
-//! - [`loki`], [`logproto`] and [`skald`]: the messages generated from `proto/`, for those who send. The code is kept in `generated/`, so that a build needs no generator.
+//! - [`encode_frame`] and [`decode_frame`]: one tenant's validated rows as columns, used for WAL records and for pushes from distributors
+//!   to ingesters. They follow the generated message's layout without using its code, which makes them mostly `memcpy`.
+//! - [`read_push`]: reads a Loki push in place, so that a small malicious body cannot expand into a large tree of messages.
+//! - [`otlp`]: reads an OpenTelemetry logs export in place, for the same reason.
+//! - [`loki`], [`logproto`] and [`skald`]: the messages generated from `proto/`, for senders. The code is checked in under `generated/`, so
+//!   building needs no generator.
 
 mod frame;
 pub mod otlp;
@@ -30,7 +31,7 @@ pub mod loki {
 
 /// Messages of `proto/skald`.
 pub mod skald {
-    /// What Skald's processes say to each other.
+    /// Messages between Skald's processes.
     pub mod v1 {
         include!("generated/skald.v1.rs");
     }

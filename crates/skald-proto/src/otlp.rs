@@ -1,6 +1,6 @@
-//! An export of OpenTelemetry logs, read in place: what is not looked at is not taken apart, and nothing is allocated.
+//! Reads an OpenTelemetry logs export in place, lazily and without allocating.
 //!
-//! Texts are bytes as they came, not checked for UTF-8. Unknown fields are skipped. Of a field that comes twice where it should come once, the last counts.
+//! Strings are raw bytes, not checked for UTF-8. Unknown fields are skipped. If a singular field is repeated, the last value wins.
 
 use crate::WireError;
 use crate::wire::{Fields, submessages};
@@ -15,13 +15,10 @@ pub struct ResourceLogs<'a> {
 /// The logs of one instrumentation scope within a resource.
 #[derive(Debug, Clone, Copy)]
 pub struct ScopeLogs<'a> {
-    /// Name of the scope.
     pub name: &'a [u8],
-    /// Version of the scope.
     pub version: &'a [u8],
-    /// Attributes that were left out before.
+    /// Attributes that the sender dropped.
     pub dropped_attributes_count: u32,
-    /// Number of records.
     pub records_len: usize,
     scope: &'a [u8],
     message: &'a [u8],
@@ -35,45 +32,36 @@ pub struct LogRecord<'a> {
     pub observed_time: u64,
     /// Severity, 0 is unknown.
     pub severity_number: i32,
-    /// Severity as the source says it.
+    /// The source's own name for the severity.
     pub severity_text: &'a [u8],
     pub body: AnyValue<'a>,
-    /// Attributes that were left out before.
+    /// Attributes that the sender dropped.
     pub dropped_attributes_count: u32,
-    /// Flags of the trace.
     pub flags: u32,
-    /// Id of the trace; 16 bytes if it is one.
+    /// 16 bytes if valid.
     pub trace_id: &'a [u8],
-    /// Id of the span; 8 bytes if it is one.
+    /// 8 bytes if valid.
     pub span_id: &'a [u8],
     /// Which kind of event it is.
     pub event_name: &'a [u8],
     message: &'a [u8],
 }
 
-/// A name and its value.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Attribute<'a> {
-    /// Name.
     pub key: &'a [u8],
     pub value: AnyValue<'a>,
 }
 
-/// A value; what it contains is read when it is asked for.
+/// A value. Nested contents are parsed on demand.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum AnyValue<'a> {
-    /// None.
     Empty,
     String(&'a [u8]),
-    /// A truth value.
     Bool(bool),
-    /// A whole number.
     Int(i64),
-    /// A number.
     Double(f64),
-    /// A list.
     Array(Array<'a>),
-    /// Names and values.
     Map(Map<'a>),
     Bytes(&'a [u8]),
 }
@@ -89,7 +77,7 @@ pub struct Map<'a>(&'a [u8]);
 /// Reads the resources of an export, `ExportLogsServiceRequest`. Ends after the first error.
 ///
 /// # Errors
-/// Items are errors where the body is not a message.
+/// Yields an error if the body is not valid protobuf.
 pub fn read_export(body: &[u8]) -> impl Iterator<Item = Result<ResourceLogs<'_>, WireError>> {
     submessages(body, 1).map(|message| ResourceLogs::read(message?))
 }

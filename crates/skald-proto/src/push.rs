@@ -2,22 +2,21 @@ use crate::WireError;
 use crate::wire::{Field, Fields, submessages};
 use skald_model::Timestamp;
 
-/// One stream of a push, still as it came.
+/// One stream of a push, borrowed from the body.
 #[derive(Debug, Clone, Copy)]
 pub struct PushStream<'a> {
     /// The text of its labels, `{name="value", …}`; not checked, not even for UTF-8.
     pub labels: &'a [u8],
-    /// Number of entries.
     pub entries_len: usize,
-    /// Upper bound of the bytes of their lines, for an allocation.
+    /// Upper bound on the total size of the lines, for preallocation.
     pub line_bytes: usize,
     message: &'a [u8],
 }
 
-/// One entry of a push, still as it came.
+/// One entry of a push, borrowed from the body.
 #[derive(Debug, Clone, Copy)]
 pub struct PushEntry<'a> {
-    /// Its time; seconds that nanoseconds cannot say are cut to the first or last that they can.
+    /// Clamped to the range that 64-bit nanoseconds can represent.
     pub timestamp: Timestamp,
     pub line: &'a [u8],
     /// Whether it has structured metadata.
@@ -28,7 +27,7 @@ pub struct PushEntry<'a> {
 /// Reads the streams of a push in place; nothing is allocated, whatever the body holds. Ends after the first error.
 ///
 /// # Errors
-/// Items are errors where the body is not a message. Unknown fields are skipped.
+/// Yields an error if the body is not valid protobuf. Unknown fields are skipped.
 pub fn read_push(body: &[u8]) -> impl Iterator<Item = Result<PushStream<'_>, WireError>> {
     submessages(body, 1).map(|message| PushStream::read(message?))
 }
@@ -57,7 +56,7 @@ impl<'a> PushStream<'a> {
 }
 
 impl<'a> PushEntry<'a> {
-    /// The whole entry as it stands in the push.
+    /// The entry's encoded bytes.
     pub fn message(&self) -> &'a [u8] {
         self.message
     }

@@ -1,27 +1,26 @@
 use skald_model::ErrorKind;
 
-/// Why bytes are not a protobuf message.
+/// A protobuf decoding error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A field reaches past the end of its message.
     #[error("unexpected EOF")]
     Truncated,
-    /// A variable-length number has more than 64 bits.
+    /// A varint has more than 64 bits.
     #[error("protobuf varint overflows 64 bits")]
     Varint,
     /// Field number 0, or a wire type that is unknown or no longer in use.
     #[error("invalid protobuf tag {0}")]
     Tag(u64),
-    /// A known field comes with another wire type.
+    /// A known field has the wrong wire type.
     #[error("protobuf field {0} has the wrong wire type")]
     WireType(u32),
-    /// Nanoseconds of a timestamp outside of one second.
+    /// A timestamp's nanoseconds field is out of range.
     #[error("timestamp has {0} nanoseconds")]
     Nanos(i64),
 }
 
 impl WireError {
-    /// What the caller can do about it.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Truncated | Self::Varint | Self::Tag(_) | Self::WireType(_) | Self::Nanos(_) => ErrorKind::InvalidInput,
@@ -33,7 +32,6 @@ impl WireError {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields<'a>(&'a [u8]);
 
-/// A field's value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Value<'a> {
     Varint(u64),
@@ -42,7 +40,6 @@ pub(crate) enum Value<'a> {
     Fixed64(u64),
 }
 
-/// A field: number and value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Field<'a> {
     pub number: u32,
@@ -139,7 +136,7 @@ fn next_of<'a>(fields: &mut Fields<'a>, number: u32) -> Result<Option<&'a [u8]>,
     Ok(None)
 }
 
-/// Takes a variable-length number off the front of `bytes`.
+/// Consumes a varint from the front of `bytes`.
 #[inline]
 pub(crate) fn take_varint(bytes: &mut &[u8]) -> Result<u64, WireError> {
     if let [first, rest @ ..] = *bytes

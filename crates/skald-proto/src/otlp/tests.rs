@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use prost::Message;
 use skald_testkit::property;
 
-/// All that is read of a body, as the message of the reference library. What is not read of it is missing.
+/// Converts what we read from a body into the reference library's message. Fields that we skip are unset.
 fn read(body: &[u8]) -> Result<ExportLogsServiceRequest, WireError> {
     let resource_logs = read_export(body).map(|logs| read_resource(logs?)).collect::<Result<_, _>>()?;
     Ok(ExportLogsServiceRequest { resource_logs })
