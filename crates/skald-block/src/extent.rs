@@ -187,21 +187,21 @@ impl Packer {
 
 /// Decompresses parts, with one context for all.
 pub(crate) struct Unpacker {
-    decompressor: Decompressor<'static>,
+    /// Made when first needed: that takes longer than decoding a small block that is not compressed.
+    decompressor: Option<Decompressor<'static>>,
     /// For parts of which only the start is wanted; it keeps a window.
     stream: Option<DCtx<'static>>,
 }
 
 impl Unpacker {
     pub(crate) fn new() -> Self {
-        let decompressor = Decompressor::new().expect("a context without dictionary needs nothing that can fail");
-        Unpacker { decompressor, stream: None }
+        Unpacker { decompressor: None, stream: None }
     }
 
     /// Exactly `raw_len` bytes, or `None` when `stored` does not decompress to that many.
     pub(crate) fn decompress(&mut self, stored: &[u8], raw_len: usize) -> Option<Vec<u8>> {
         let mut raw = Vec::with_capacity(raw_len);
-        self.decompressor.decompress_to_buffer(stored, &mut raw).ok()?;
+        self.decompressor.get_or_insert_default().decompress_to_buffer(stored, &mut raw).ok()?;
         (raw.len() == raw_len).then_some(raw)
     }
 

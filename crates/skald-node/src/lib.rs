@@ -11,7 +11,7 @@ mod serve;
 mod storage;
 
 pub use args::ServeArgs;
-pub use cluster::{MemberIngester, distribute, ingest, query, rule, shared_objects, view_numbers};
+pub use cluster::{MemberIngester, distribute, ingest, querier_peers, query, rule, shared_objects, view_numbers};
 pub use compact::{SharedCompactor, compact};
 pub use serve::serve;
 

@@ -8,7 +8,7 @@ use skald_model::{DiskId, StreamChunks, StreamRows, TenantId, TimeRange};
 use skald_ring::{Member, MemberState, View};
 use skald_rpc::{Missed, Replies, SelectError, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
@@ -129,7 +129,7 @@ impl Following {
     /// Follows the members of `view` that are not followed yet.
     fn join(&mut self, view: &Arc<View>) {
         self.view = view.clone();
-        let disks: HashSet<DiskId> = view.members.iter().filter(|member| !member.is_lost()).map(|member| member.disk).collect();
+        let disks: BTreeSet<DiskId> = view.members.iter().filter(|member| !member.is_lost()).map(|member| member.disk).collect();
         self.members.retain(|disk, _| disks.contains(disk));
         for disk in disks {
             if let Entry::Vacant(place) = self.members.entry(disk) {

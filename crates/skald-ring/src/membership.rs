@@ -168,6 +168,7 @@ impl Task {
                 Err(error) => debug!(error = &error as &dyn Error, "cannot tell the ring"),
             }
             tokio::select! {
+                biased;
                 _ = heard.changed() => {}
                 _ = wishes.changed() => {}
                 () = self.ring.seams().clock.sleep(EVERY) => {}

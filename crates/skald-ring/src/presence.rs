@@ -122,9 +122,10 @@ impl Ring {
                 // Whoever follows the ring says that etcd is away.
                 let _ = presence.keep(&ring).await;
                 tokio::select! {
+                    biased;
+                    _ = end.changed() => break,
                     _ = heard.changed() => {}
                     () = ring.seams().clock.sleep(EVERY) => {}
-                    _ = end.changed() => break,
                 }
             }
             let _ = presence.end(&ring).await;

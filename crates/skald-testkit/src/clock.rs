@@ -32,8 +32,7 @@ impl SimClock {
         state.wall = state.wall.plus(by);
         state.monotonic += by;
         let now = state.monotonic;
-        let later = state.sleepers.split_off(&(now, u64::MAX));
-        let due = std::mem::replace(&mut state.sleepers, later);
+        let due: Vec<_> = state.sleepers.extract_if(..(now, u64::MAX), |_, _| true).collect();
         drop(state);
         for (_, wake) in due {
             let _ = wake.send(());
@@ -43,7 +42,9 @@ impl SimClock {
     /// Moves on to when the next sleeper wakes, and wakes it; false when nobody sleeps.
     pub fn advance_to_next_sleeper(&self) -> bool {
         let mut state = self.0.lock();
-        state.sleepers.retain(|_, wake| !wake.is_canceled());
+        while let Some(cancelled) = state.sleepers.first_entry().filter(|first| first.get().is_canceled()) {
+            cancelled.remove();
+        }
         let Some(wait) = state.sleepers.keys().next().map(|(wake_at, _)| wake_at.saturating_sub(state.monotonic)) else { return false };
         drop(state);
         self.advance(wait);

@@ -13,7 +13,7 @@ mod ruler;
 pub use distributor::distribute;
 pub use ingester::ingest;
 pub use member::MemberIngester;
-pub use querier::{query, shared_objects};
+pub use querier::{querier_peers, query, shared_objects};
 pub use ruler::rule;
 
 use crate::{Failure, Site};

@@ -3,7 +3,6 @@ use crate::{Failure, Objects, Site, ring, storage};
 use async_trait::async_trait;
 use axum::Router;
 use skald_deletes::News;
-use skald_model::seam::Seams;
 use skald_querier::{Peer, Peers, Querier};
 use skald_ring::{Records, Ring};
 use skald_rpc::{FragmentClient, FragmentCounter, Ingester, ReadFailure, fragment_routes};
@@ -64,7 +63,8 @@ pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fa
     let answering = Answering::begin(&runtime, records).await?;
     let Answering { site, joined, objects, querier, gate, .. } = &answering;
     let (ring, address, seams) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, runtime.member_seams()?);
-    let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), seams));
+    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &seams).ok()?) as Arc<dyn FragmentCounter>);
+    let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), connect));
     let mut grpc = Routes::default();
     *grpc.axum_router_mut() =
         std::mem::take(grpc.axum_router_mut()).merge(runtime.members_only(fragment_routes(Arc::new(querier.clone()))));
@@ -77,8 +77,7 @@ pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fa
 }
 
 /// The queriers that are alive. `own` is the address of this one; a connection is kept for as long as its querier is listed.
-fn querier_peers(ring: Ring, own: String, seams: Seams) -> Peers {
-    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &seams).ok()?) as Arc<dyn FragmentCounter>);
+pub fn querier_peers(ring: Ring, own: String, connect: impl Fn(&str) -> Option<Arc<dyn FragmentCounter>> + Send + Sync + 'static) -> Peers {
     let known = parking_lot::Mutex::new(HashMap::new());
     Arc::new(move || {
         let (addresses, mut known) = (ring.querier_addresses(), known.lock());

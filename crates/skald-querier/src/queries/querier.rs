@@ -209,6 +209,7 @@ impl Querier {
             }
         };
         let result = tokio::select! {
+            biased;
             result = work => result?,
             () = deadline => return Err(QueryError::Timeout),
         };

@@ -1,14 +1,15 @@
+use super::Release;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::channel::{mpsc, oneshot};
-use futures::future::{BoxFuture, Either, FutureExt, pending, select};
+use futures::future::{BoxFuture, Either, FutureExt, select};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_model::TenantId;
 use skald_model::seam::{Clock, Spawner};
 use skald_rpc::{
-    Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, TailError, TailRequest, TailStream,
-    ViewNumbers,
+    CountedFragment, Durability, Fragment, FragmentCounter, FragmentError, Ingester, PushBatch, PushError, ReadFailure, SelectError,
+    SelectRequest, Selected, TailError, TailRequest, TailStream, ViewNumbers,
 };
 use skald_testkit::{SeededRandom, SimClock, SimProcess};
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,9 +56,14 @@ struct State {
 /// Where calls arrive.
 #[derive(Clone)]
 pub(super) struct End {
-    pub(super) ingester: Arc<dyn Ingester>,
-    pub(super) numbers: Arc<ViewNumbers>,
+    pub(super) service: Service,
     pub(super) process: Arc<SimProcess>,
+}
+
+#[derive(Clone)]
+pub(super) enum Service {
+    Ingester { calls: Arc<dyn Ingester>, numbers: Arc<ViewNumbers>, release: Release },
+    Querier(Arc<dyn FragmentCounter>),
 }
 
 impl Links {
@@ -72,6 +78,10 @@ impl Links {
 
     pub(super) fn close(&self, address: &str) {
         self.state.lock().ends.remove(address);
+    }
+
+    pub(super) fn close_all(&self) {
+        self.state.lock().ends.clear();
     }
 
     /// An address that nobody has. Somebody else may have had it a moment ago.
@@ -116,7 +126,7 @@ impl Links {
     async fn carry(&self, from: &str, to: &str) -> bool {
         let (is_lost, slow, delay) = {
             let state = self.state.lock();
-            let is_cut = state.cuts.contains(&(from.to_owned(), to.to_owned()));
+            let is_cut = state.cuts.iter().any(|cut| cut.0 == from && cut.1 == to);
             (is_cut || self.random.below(100) < state.lost, state.slow, state.delays.get(to).copied().unwrap_or_default())
         };
         self.clock.sleep(delay + slow.mul_f64(self.random.below(1000) as f64 / 1000.0)).await;
@@ -132,7 +142,7 @@ impl Links {
     }
 }
 
-/// An ingester as another process reaches it.
+/// An ingester or a querier, as another process reaches it.
 pub(super) struct Link {
     pub(super) links: Arc<Links>,
     pub(super) from: String,
@@ -144,44 +154,59 @@ pub(super) struct Link {
 struct NoAnswer(String);
 
 impl Link {
-    /// Has `work` done at the other end, perhaps twice, and gives what it says, if that comes back within `time_left`.
-    async fn call<T: Send + 'static>(
+    /// Has `work` done at the other end, perhaps twice, and waits up to `timeout` for its result. `work` gives `None` for a service of another kind.
+    async fn exchange<T: Send + 'static>(
         &self,
-        time_left: Option<Duration>,
-        work: impl Fn(Arc<dyn Ingester>) -> BoxFuture<'static, T> + Send + Sync + 'static,
+        timeout: Duration,
+        work: impl Fn(Service) -> Option<BoxFuture<'static, T>> + Send + Sync + 'static,
     ) -> Result<T, NoAnswer> {
-        let (links, timeout) = (&self.links, links_timeout(time_left));
+        let links = &self.links;
+        let broke = || NoAnswer(format!("the connection to {} broke", self.to));
+        let lost = || links.clock.sleep(CALL_TIMEOUT).map(|()| Err(broke()));
         let answer = async {
             if !links.carry(&self.from, &self.to).await {
-                return pending().await;
+                return lost().await;
             }
-            let Some(End { ingester, numbers, process }) = links.end(&self.to) else {
+            let Some((job, End { service, process })) = links.end(&self.to).and_then(|end| Some((work(end.service.clone())?, end))) else {
                 return Err(NoAnswer(format!("nobody listens at {}", self.to)));
             };
-            numbers.hear(self.numbers.known());
             let (answered, answer) = oneshot::channel();
-            let is_repeated = links.repeats();
-            let known = numbers.clone();
-            let job = async move {
-                let first = work(ingester.clone()).await;
-                if is_repeated {
-                    drop(work(ingester).await);
-                }
-                // Who called may have left.
-                let _ = answered.send((first, known.known()));
-            };
-            process.spawn("call", Box::pin(job));
-            let Ok((answer, known)) = answer.await else { return Err(NoAnswer(format!("the connection to {} broke", self.to))) };
-            if !links.carry(&self.to, &self.from).await {
-                return pending().await;
+            process.spawn("call", job.map(|result| drop(answered.send(result))).boxed());
+            if links.repeats()
+                && let Some(job) = work(service)
+            {
+                let (links, from, to) = (links.clone(), self.from.clone(), self.to.clone());
+                let again = async move {
+                    if links.carry(&from, &to).await {
+                        job.await;
+                    }
+                };
+                process.spawn("repeated call", again.boxed());
             }
-            self.numbers.hear(known);
-            Ok(answer)
+            let answer = answer.await.map_err(|_| broke())?;
+            if links.carry(&self.to, &self.from).await { Ok(answer) } else { lost().await }
         };
         match select(answer.boxed(), links.clock.sleep(timeout)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => Err(NoAnswer(format!("no answer from {} in time", self.to))),
         }
+    }
+
+    /// Calls an ingester. Request and answer carry the number of their sender's ring.
+    async fn call<T: Send + 'static>(
+        &self,
+        time_left: Option<Duration>,
+        work: impl Fn(Arc<dyn Ingester>, Release) -> BoxFuture<'static, T> + Send + Sync + 'static,
+    ) -> Result<T, NoAnswer> {
+        let known = self.numbers.known();
+        let work = move |service| {
+            let Service::Ingester { calls, numbers, release } = service else { return None };
+            numbers.hear(known);
+            Some(work(calls, release).map(move |answer| (answer, numbers.known())).boxed())
+        };
+        let (answer, known) = self.exchange(links_timeout(time_left), work).await?;
+        self.numbers.hear(known);
+        Ok(answer)
     }
 }
 
@@ -193,7 +218,7 @@ fn links_timeout(time_left: Option<Duration>) -> Duration {
 impl Ingester for Link {
     async fn push(&self, tenant: &TenantId, batch: PushBatch) -> Result<Durability, PushError> {
         let tenant = tenant.clone();
-        let work = move |ingester: Arc<dyn Ingester>| -> BoxFuture<'static, _> {
+        let work = move |ingester: Arc<dyn Ingester>, _| -> BoxFuture<'static, _> {
             let (tenant, batch) = (tenant.clone(), batch.clone());
             async move { ingester.push(&tenant, batch).await }.boxed()
         };
@@ -202,8 +227,11 @@ impl Ingester for Link {
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
         let (tenant, time_left) = (tenant.clone(), request.time_left);
-        let work = move |ingester: Arc<dyn Ingester>| -> BoxFuture<'static, _> {
-            let (tenant, request) = (tenant.clone(), request.clone());
+        let work = move |ingester: Arc<dyn Ingester>, release| -> BoxFuture<'static, _> {
+            let (tenant, mut request) = (tenant.clone(), request.clone());
+            if release == Release::Previous {
+                request.line_filters.clear();
+            }
             let select = async move {
                 let Selected { covered, missing, rows } = ingester.select(&tenant, request).await?;
                 // What was said before the connection breaks is no whole answer.
@@ -217,7 +245,7 @@ impl Ingester for Link {
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
         let (tenant, links, from, to) = (tenant.clone(), self.links.clone(), self.from.clone(), self.to.clone());
-        let work = move |ingester: Arc<dyn Ingester>| -> BoxFuture<'static, _> {
+        let work = move |ingester: Arc<dyn Ingester>, _| -> BoxFuture<'static, _> {
             let (tenant, request) = (tenant.clone(), request.clone());
             async move { ingester.tail(&tenant, request).await }.boxed()
         };
@@ -243,10 +271,21 @@ impl Ingester for Link {
 
     async fn read(&self, object: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, ReadFailure> {
         let object = object.to_owned();
-        let work = move |ingester: Arc<dyn Ingester>| -> BoxFuture<'static, _> {
+        let work = move |ingester: Arc<dyn Ingester>, _| -> BoxFuture<'static, _> {
             let (object, ranges) = (object.clone(), ranges.clone());
             async move { ingester.read(&object, ranges).await }.boxed()
         };
         self.call(None, work).await.unwrap_or_else(|NoAnswer(why)| Err(ReadFailure::Unavailable(why)))
+    }
+}
+
+#[async_trait]
+impl FragmentCounter for Link {
+    async fn count(&self, fragment: Fragment, time_left: Option<Duration>) -> Result<CountedFragment, FragmentError> {
+        let work = move |service| {
+            let (Service::Querier(querier), fragment) = (service, fragment.clone()) else { return None };
+            Some(async move { querier.count(fragment, time_left).await }.boxed())
+        };
+        self.exchange(time_left.unwrap_or(Duration::MAX), work).await.unwrap_or_else(|NoAnswer(why)| Err(FragmentError(why)))
     }
 }

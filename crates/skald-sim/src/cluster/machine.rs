@@ -1,18 +1,19 @@
 use super::etcd::Etcd;
-use super::link::{End, Link};
+use super::link::{End, Link, Service};
 use super::{COPIES, Cluster, owner};
 use crate::{DATA_DIR, StartError};
 use futures::channel::{mpsc, oneshot};
 use futures::future::{BoxFuture, pending};
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
+use skald_config::Config;
 use skald_model::seam::{Clock, Disk, Seams, Spawner};
 use skald_model::{StreamRows, Timestamp};
-use skald_node::{MemberIngester, SharedCompactor, Site, shared_objects, view_numbers};
+use skald_node::{MemberIngester, SharedCompactor, Site, querier_peers, shared_objects, view_numbers};
 use skald_querier::{Answer, Querier, QueryError, QueryRequest};
 use skald_replicas::Replicas;
-use skald_ring::{Registration, Ring};
-use skald_rpc::{Durability, Ingester, PushBatch, PushError, TailError, TailRequest, TailStream};
+use skald_ring::{Announcement, Registration, Ring};
+use skald_rpc::{Durability, FragmentCounter, Ingester, PushBatch, PushError, TailError, TailRequest, TailStream};
 use skald_runtime::Metrics;
 use skald_store::DataDir;
 use skald_testkit::{SimClock, SimDisk, SimProcess};
@@ -59,6 +60,15 @@ pub(super) enum Role {
     Compactor,
 }
 
+/// Which release a process behaves like. Both run today's code.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Release {
+    /// Ingesters ignore line filters, queriers neither send nor take fragments, and compactors write no columns.
+    Previous,
+    #[default]
+    Current,
+}
+
 /// What happens to a disk when its process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Damage {
@@ -89,6 +99,8 @@ pub struct Machine {
     pub(super) wall: Arc<Skewed>,
     etcd: Etcd,
     role: Role,
+    release: Mutex<Release>,
+    config: Mutex<Config>,
     /// Without one, each process gets any free address.
     fixed_address: Mutex<Option<String>>,
     disk: Mutex<Arc<SimDisk>>,
@@ -121,15 +133,17 @@ enum Stop {
 struct Front {
     replicas: Replicas,
     querier: Querier,
+    metrics: Metrics,
 }
 
 impl Machine {
     pub(super) fn new(cluster: Cluster, name: &str, zone: &str, role: Role, disk: Arc<SimDisk>, wall: Arc<Skewed>) -> Arc<Self> {
         let fixed_address = Mutex::new((cluster.random.below(2) == 0).then(|| format!("{name}:9095")));
         let (name, zone) = (name.to_owned(), Mutex::new(zone.to_owned()));
-        let (etcd, disk) = (Etcd::new(cluster.records.clone()), Mutex::new(disk));
-        let (copy, free, running) = Default::default();
-        Arc::new(Machine { name, zone, cluster, wall, etcd, role, fixed_address, disk, copy, free, running })
+        let (etcd, disk) = (Etcd::new(cluster.records.clone(), cluster.clock.clone()), Mutex::new(disk));
+        let config = Mutex::new(cluster.config.clone());
+        let (release, copy, free, running) = Default::default();
+        Arc::new(Machine { name, zone, cluster, wall, etcd, role, release, config, fixed_address, disk, copy, free, running })
     }
 
     pub fn zone(&self) -> String {
@@ -146,6 +160,22 @@ impl Machine {
         *self.fixed_address.lock() = Some(address.to_owned());
     }
 
+    /// Runs this release from the next start on.
+    pub fn install(&self, release: Release) {
+        *self.release.lock() = release;
+        self.configure(|config| config.compactor.columnar_lines = release == Release::Current);
+    }
+
+    /// Changes the configuration from the next start on.
+    pub fn configure(&self, change: impl FnOnce(&mut Config)) {
+        change(&mut self.config.lock());
+    }
+
+    /// A counter of the front that runs here.
+    pub fn counter(&self, name: &str) -> Option<u64> {
+        self.front()?.1.metrics.encode().lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    }
+
     pub(super) fn disk(&self) -> Arc<SimDisk> {
         self.disk.lock().clone()
     }
@@ -158,6 +188,11 @@ impl Machine {
     /// Whether etcd is out of its reach alone.
     pub fn cut_off_etcd(&self, is_cut_off: bool) {
         self.etcd.cut_off(is_cut_off);
+    }
+
+    /// Messages to and from etcd take this long.
+    pub fn delay_etcd(&self, by: Duration) {
+        self.etcd.delay(by);
     }
 
     /// Leaves room for so many bytes on the disk, or for all that will come.
@@ -186,7 +221,7 @@ impl Machine {
         let (ends, ended) = oneshot::channel();
         let address = self.fixed_address.lock().clone().unwrap_or_else(|| self.cluster.links.free_address());
         let front = Arc::new(Mutex::default());
-        let life = Life { machine: self.clone(), process: process.clone(), address: address.clone(), told };
+        let life = Life { machine: self.clone(), process: process.clone(), address: address.clone(), release: *self.release.lock(), told };
         let (machine, shown) = (self.clone(), front.clone());
         let main = async move {
             let told = life.told.clone();
@@ -330,6 +365,7 @@ struct Life {
     machine: Arc<Machine>,
     process: Arc<SimProcess>,
     address: String,
+    release: Release,
     told: watch::Receiver<Stop>,
 }
 
@@ -339,12 +375,13 @@ impl Life {
         let (cluster, seams) = (&self.machine.cluster, self.machine.seams(self.process.clone()));
         let data_dir = DataDir::open(seams.disk.as_ref() as &dyn Disk, Path::new(DATA_DIR), seams.random.as_ref())?;
         let disk = data_dir.disk_id();
-        let (config, limits) = (Arc::new(cluster.config.clone()), cluster.limits.clone());
+        let (config, limits) = (Arc::new(self.machine.config.lock().clone()), cluster.limits.clone());
         let site = Site { config, limits, seams: seams.clone(), metrics: Metrics::new("sim"), disk, known_as: disk };
         match self.machine.role {
             Role::Ingester => self.ingester(site).await?,
             Role::Front => {
-                *front.lock() = Some(self.front(&site).await?);
+                let (opened, _announcement) = self.front(&site).await?;
+                *front.lock() = Some(opened);
                 self.wait_for_stop().await;
             }
             Role::Compactor => {
@@ -372,9 +409,30 @@ impl Life {
         }
     }
 
+    /// Opens the ring, and logs each view of it.
+    fn ring(&self, seams: &Seams) -> Ring {
+        let ring = Ring::open(Arc::new(self.machine.etcd.clone()), seams.clone());
+        let (followed, name) = (ring.clone(), self.machine.name.clone());
+        let describe =
+            |one: &skald_ring::Member| format!("{} {} {} {:.4} {}", one.id, one.zone, one.address, one.disk.to_string(), one.describe());
+        let log = async move {
+            let mut view = followed.view();
+            loop {
+                tracing::info!(view.number, view.is_contested, "{name} sees {:?}", view.members.iter().map(describe).collect::<Vec<_>>());
+                view = followed.changed(&view).await;
+            }
+        };
+        seams.spawner.spawn("log of views", log.boxed());
+        ring
+    }
+
+    fn listen(&self, service: Service) {
+        self.machine.cluster.links.listen(&self.address, End { service, process: self.process.clone() });
+    }
+
     async fn ingester(&self, site: Site) -> Result<(), StartError> {
         let (cluster, seams, disk) = (&self.machine.cluster, site.seams.clone(), site.disk);
-        let ring = Ring::open(Arc::new(self.machine.etcd.clone()), seams.clone());
+        let ring = self.ring(&site.seams);
         let numbers = view_numbers(&ring, seams.spawner.as_ref());
         let registration = Registration {
             id: self.machine.name.clone(),
@@ -389,7 +447,7 @@ impl Life {
             fails.send_replace(true);
         };
         let (member, found) = MemberIngester::open(site, &ring, registration, on_failure, |_| {}).await?;
-        cluster.links.listen(&self.address, End { ingester: member.calls(), numbers, process: self.process.clone() });
+        self.listen(Service::Ingester { calls: member.calls(), numbers, release: self.release });
         member.recover(found).await?;
         let (uploads, bucket) = (member.clone(), cluster.bucket.clone());
         seams.spawner.spawn("store", async move { uploads.use_bucket(bucket).await }.boxed());
@@ -407,15 +465,15 @@ impl Life {
         Ok(())
     }
 
-    async fn front(&self, site: &Site) -> Result<Front, StartError> {
+    async fn front(&self, site: &Site) -> Result<(Front, Option<Announcement>), StartError> {
         let (cluster, seams): (_, &Seams) = (&self.machine.cluster, &site.seams);
-        let ring = Ring::open(Arc::new(self.machine.etcd.clone()), seams.clone());
+        let ring = self.ring(&site.seams);
         ring.remember(Path::new(DATA_DIR));
         let numbers = view_numbers(&ring, seams.spawner.as_ref());
         let (links, from, known) = (cluster.links.clone(), self.address.clone(), numbers.clone());
-        let connect = move |to: &str| -> Result<Arc<dyn Ingester>, String> {
-            Ok(Arc::new(Link { links: links.clone(), from: from.clone(), to: to.to_owned(), numbers: known.clone() }))
-        };
+        let link = move |to: &str| Arc::new(Link { links: links.clone(), from: from.clone(), to: to.to_owned(), numbers: known.clone() });
+        let to_ingester = link.clone();
+        let connect = move |to: &str| Ok(to_ingester(to) as Arc<dyn Ingester>);
         let replicas = Replicas::new(skald_replicas::Parts {
             views: Arc::new(ring.clone()),
             numbers,
@@ -426,7 +484,14 @@ impl Life {
             metrics: site.metrics.register(skald_replicas::Metrics::register),
         });
         let ingesters: Arc<dyn Ingester> = Arc::new(replicas.clone());
-        let querier = site.querier(&shared_objects(site, cluster.bucket.clone(), ingesters.clone(), &ring).await?, ingesters);
-        Ok(Front { replicas, querier })
+        let mut querier = site.querier(&shared_objects(site, cluster.bucket.clone(), ingesters.clone(), &ring).await?, ingesters);
+        let mut announcement = None;
+        if self.release == Release::Current {
+            let connect = move |to: &str| Some(link(to) as Arc<dyn FragmentCounter>);
+            querier = querier.with_peers(querier_peers(ring.clone(), self.address.clone(), connect));
+            self.listen(Service::Querier(Arc::new(querier.clone())));
+            announcement = Some(ring.announce_querier(&self.machine.name, &self.address));
+        }
+        Ok((Front { replicas, querier, metrics: site.metrics.clone() }, announcement))
     }
 }

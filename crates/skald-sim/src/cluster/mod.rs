@@ -5,7 +5,7 @@ mod link;
 mod machine;
 
 pub use link::Links;
-pub use machine::{Damage, Machine};
+pub use machine::{Damage, Machine, Release};
 
 use crate::{StartError, tenant};
 use machine::{Role, Skewed};
@@ -64,6 +64,7 @@ impl Cluster {
         config.storage.upload_max_delay = Duration::from_secs(10);
         config.ingester.generation.max_age = Duration::from_secs(15);
         config.compactor.compaction_interval = Duration::from_secs(20);
+        config.querier.fragment_min_size = ByteSize(0);
         let limits = Limits {
             per_stream_rate_limit: ByteSize(1 << 40),
             per_stream_rate_limit_burst: ByteSize(1 << 40),
@@ -142,6 +143,7 @@ impl Cluster {
 impl Shared {
     /// Lets go of everything.
     pub fn end(&self) {
+        self.links.close_all();
         self.spawner.drop_tasks();
     }
 }

@@ -6,7 +6,7 @@ use skald_model::{StreamRows, Timestamp};
 use skald_querier::{Answer, AnswerData, QueryRequest};
 use skald_sim::cluster::{Cluster, Machine};
 use skald_testkit::{labels, rows};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,8 @@ struct Acknowledged {
 #[derive(Default)]
 struct State {
     tried: BTreeSet<Entry>,
-    acknowledged: BTreeMap<Entry, Acknowledged>,
+    /// In the order of acknowledgement.
+    acknowledged: Vec<(Entry, Acknowledged)>,
     next: i64,
     is_over: bool,
     whole: usize,
@@ -51,9 +52,7 @@ impl Ledger {
     pub fn note(&self, what: &str) {
         let at = self.cluster.clock.monotonic().as_millis();
         let line = format!("{at:>8} ms  {what}");
-        if std::env::var_os("SKALD_SIM_TRACE").is_some() {
-            println!("{line}");
-        }
+        tracing::info!("{line}");
         self.state.lock().trace.push(line);
     }
 
@@ -66,9 +65,9 @@ impl Ledger {
         self.state.lock().is_over
     }
 
-    pub fn told(&self) -> Told {
+    pub fn told(&self, fragments: u64) -> Told {
         let state = self.state.lock();
-        Told { acknowledged: state.acknowledged.len(), whole: state.whole, marked: state.marked, trace: state.trace.clone() }
+        Told { acknowledged: state.acknowledged.len(), whole: state.whole, marked: state.marked, fragments, trace: state.trace.clone() }
     }
 
     fn draw(&self) -> Vec<Entry> {
@@ -121,8 +120,9 @@ impl Ledger {
     pub async fn ask_until_over(self: Arc<Self>, reader: usize, fronts: Vec<Arc<Machine>>) {
         while !self.is_over() {
             let (reader, front) = (format!("reader {reader}"), &fronts[self.cluster.random.below(fronts.len() as u64) as usize]);
-            match self.cluster.random.below(4) {
-                0 => drop(self.count(&reader, front).await),
+            match self.cluster.random.below(8) {
+                0 => drop(self.count(&reader, front, "").await),
+                1 | 2 => drop(self.count(&reader, front, &self.cluster.random.below(10).to_string()).await),
                 _ => drop(self.ask(&reader, front).await),
             }
             self.cluster.sleep(Duration::from_millis(500 + self.cluster.random.below(6000))).await;
@@ -140,14 +140,15 @@ impl Ledger {
         }
     }
 
-    /// How many entries there are, without their lines, if all are counted.
-    async fn count(&self, who: &str, front: &Machine) -> Option<usize> {
-        let before = self.state.lock().acknowledged.len();
-        let answer = self.answer(who, front, format!("sum(count_over_time({SELECTOR}[30d]))"), END, None).await?;
+    /// How many lines contain `word`, if the answer is complete. With a word queriers share the reading; without one they need only the footers.
+    pub async fn count(&self, who: &str, front: &Machine, word: &str) -> Option<usize> {
+        let before = self.state.lock().acknowledged.iter().filter(|((_, line), _)| line.contains(word)).count();
+        let filter = if word.is_empty() { String::new() } else { format!(" |= {word:?}") };
+        let answer = self.answer(who, front, format!("sum(count_over_time({SELECTOR}{filter} [30d]))"), END, None).await?;
         let AnswerData::Metric(MetricResult::Vector(samples)) = &answer.data else { panic!("an instant query has a vector") };
         let count = samples.iter().map(|sample| sample.value).sum::<f64>() as usize;
-        self.note(&format!("{who}: {count} entries counted by {}, {:?}", front.name, answer.warnings));
-        let sent = self.state.lock().tried.len();
+        self.note(&format!("{who}: {count} entries{filter} counted by {}, {:?}", front.name, answer.warnings));
+        let sent = self.state.lock().tried.iter().filter(|(_, line)| line.contains(word)).count();
         assert!(count <= sent, "{}: {count} entries are counted, and {sent} were sent", self.name);
         let is_whole = answer.warnings.is_empty();
         assert!(!is_whole || count >= before, "{}: {count} entries are counted of {before}, and nothing says so", self.name);
@@ -156,22 +157,23 @@ impl Ledger {
 
     /// Every answer has all that was acknowledged before it was asked for, each entry once, or says that it may not. How many there are, if it is whole.
     pub async fn ask(&self, who: &str, front: &Machine) -> Option<usize> {
-        let before: BTreeSet<Entry> = self.state.lock().acknowledged.keys().cloned().collect();
+        let before = self.state.lock().acknowledged.len();
         let answer = self.answer(who, front, SELECTOR.to_owned(), Timestamp(0), Some(Duration::from_secs(1 << 30))).await?;
         let found = lines(&answer);
-        let distinct: BTreeSet<Entry> = found.iter().cloned().collect();
+        let distinct: BTreeSet<&Entry> = found.iter().collect();
         let is_whole = answer.warnings.is_empty();
         self.note(&format!("{who}: {} entries by {}, {:?}", found.len(), front.name, answer.warnings));
         let mut state = self.state.lock();
         assert_eq!(distinct.len(), found.len(), "{}: an entry comes twice", self.name);
-        assert!(distinct.is_subset(&state.tried), "{}: entries that nobody sent", self.name);
-        let lost: Vec<&Entry> = before.difference(&distinct).collect();
+        assert!(distinct.is_subset(&state.tried.iter().collect()), "{}: entries that nobody sent", self.name);
+        let lost: Vec<&Entry> =
+            state.acknowledged[..before].iter().map(|(entry, _)| entry).filter(|entry| !distinct.contains(entry)).collect();
         assert!(
             !is_whole || lost.is_empty(),
             "{}: {} of {} acknowledged entries are missing, and nothing says so: {:?} (SKALD_SIM_TRACE=1 shows all)",
             self.name,
             lost.len(),
-            before.len(),
+            before,
             lost.first()
         );
         if is_whole {
@@ -187,9 +189,9 @@ impl Ledger {
         let until = self.cluster.clock.monotonic() + within;
         for front in fronts {
             loop {
-                let (found, counted) = (self.ask("healed", front).await, self.count("healed", front).await);
+                let (found, counted) = (self.ask("healed", front).await, self.count("healed", front, "").await);
                 // A push that nobody waits for any more may still arrive in between.
-                if found.is_some() && found == counted {
+                if found.is_some() && found == counted && found == self.count("healed", front, "line").await {
                     break;
                 }
                 let is_late = self.cluster.clock.monotonic() >= until;

@@ -1,6 +1,7 @@
 //! What a seed makes of a cluster.
 
 mod follower;
+mod fragments;
 mod last_copy;
 mod ledger;
 mod plan;
@@ -9,7 +10,7 @@ mod scenarios;
 use futures::future::join_all;
 use ledger::Ledger;
 use plan::Plan;
-use skald_sim::cluster::{Cluster, Machine};
+use skald_sim::cluster::{Cluster, Machine, Release};
 use skald_store::hash_chain::verify;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,12 +38,25 @@ pub struct Machines {
 }
 
 /// How it went.
+#[derive(Default)]
 pub struct Told {
     pub acknowledged: usize,
     pub whole: usize,
     pub marked: usize,
+    /// That one querier counted for another, since their last start.
+    pub fragments: u64,
     /// Everything that happened, in order.
     pub trace: Vec<String>,
+}
+
+impl Told {
+    /// Adds the counts of `other`.
+    pub fn add(&mut self, other: &Told) {
+        self.acknowledged += other.acknowledged;
+        self.whole += other.whole;
+        self.marked += other.marked;
+        self.fragments += other.fragments;
+    }
 }
 
 impl Story {
@@ -54,11 +68,15 @@ impl Story {
             fronts: ["f0", "f1"].map(|name| cluster.front(name)).into(),
             compactors: ["c0", "c1"].map(|name| cluster.compactor(name)).into(),
         };
+        if cluster.random.below(4) == 0 {
+            machines.all().filter(|_| cluster.random.below(2) == 0).for_each(|machine| machine.install(Release::Previous));
+        }
         let ledger = Arc::new(Ledger::new(cluster.clone(), format!("seed {seed}")));
         Story { cluster, machines, ledger }
     }
 
     pub fn run(self) -> Told {
+        let _log = log();
         let Story { cluster, machines, ledger } = self;
         cluster.run(async {
             cluster.mark_bucket().await.expect("nobody else wants it");
@@ -80,9 +98,18 @@ impl Story {
             let days = verify(cluster.bucket.as_ref(), &owner, skald_model::TimeRange::ALL, &[], &skald_testkit::InlinePool).await;
             assert_eq!(days.expect("the bucket has healed").into_values().flat_map(|day| day.findings).next(), None);
         });
+        let shared = machines.fronts.iter().filter_map(|front| front.counter(fragments::SPREAD)).sum();
         cluster.end();
-        ledger.told()
+        ledger.told(shared)
     }
+}
+
+/// With `SKALD_SIM_TRACE`, prints what happens and what the processes log.
+fn log() -> Option<tracing::subscriber::DefaultGuard> {
+    std::env::var_os("SKALD_SIM_TRACE")?;
+    Some(tracing::subscriber::set_default(
+        tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false).with_test_writer().finish(),
+    ))
 }
 
 impl Machines {

@@ -3,7 +3,7 @@ use super::ledger::Ledger;
 use futures::future::select;
 use skald_model::seam::Clock;
 use skald_ring::Backup;
-use skald_sim::cluster::{Cluster, Damage, FLOOR, Machine};
+use skald_sim::cluster::{Cluster, Damage, FLOOR, Machine, Release};
 use skald_store::{Fault, Operation};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl<'a> Plan<'a> {
 
     async fn step(&self) {
         let ingester = self.any(&self.machines.ingesters).clone();
-        match self.below(30) {
+        match self.below(32) {
             0..=2 => {
                 self.ledger.note(&format!("{} is killed", ingester.name));
                 ingester.end(Damage::None);
@@ -90,6 +90,8 @@ impl<'a> Plan<'a> {
             24 => self.black_out().await,
             25 | 26 => self.fill_disks(&ingester),
             27 => self.empty_disks(),
+            28 => self.cut(self.any(&self.machines.fronts)),
+            29 => self.delay_etcd(),
             _ => self.lose_zone().await,
         }
     }
@@ -117,11 +119,21 @@ impl<'a> Plan<'a> {
         ingester.start();
     }
 
-    /// As an upgrade does.
+    /// An upgrade, or a rollback.
     async fn roll(&self) {
+        let release = if self.below(3) == 0 { Release::Previous } else { Release::Current };
+        self.ledger.note(&format!("release {release:?} is rolled out"));
         for ingester in &self.machines.ingesters {
+            ingester.install(release);
             self.restart(ingester).await;
             self.cluster.sleep(Duration::from_millis(self.below(10_000))).await;
+        }
+        for machine in self.machines.fronts.iter().chain(&self.machines.compactors) {
+            self.ledger.note(&format!("{} is restarted", machine.name));
+            machine.install(release);
+            machine.end(Damage::None);
+            self.cluster.sleep(Duration::from_millis(100 + self.below(2000))).await;
+            machine.start();
         }
     }
 
@@ -142,7 +154,11 @@ impl<'a> Plan<'a> {
     }
 
     async fn pause(&self) {
-        let machines = if self.below(4) == 0 { &self.machines.fronts } else { &self.machines.ingesters };
+        let machines = match self.below(8) {
+            0 | 1 => &self.machines.fronts,
+            2 => &self.machines.compactors,
+            _ => &self.machines.ingesters,
+        };
         let machine = self.any(machines);
         self.ledger.note(&format!("{} stands still", machine.name));
         machine.set_paused(true);
@@ -162,11 +178,12 @@ impl<'a> Plan<'a> {
     }
 
     /// One way, or both.
-    fn cut(&self, ingester: &Machine) {
-        let front = self.any(&self.machines.fronts);
-        let (Some(one), Some(other)) = (front.address(), ingester.address()) else { return };
+    fn cut(&self, machine: &Machine) {
+        let others: Vec<_> = self.machines.fronts.iter().filter(|front| front.name != machine.name).cloned().collect();
+        let front = self.any(&others);
+        let (Some(one), Some(other)) = (front.address(), machine.address()) else { return };
         let ways = self.below(3);
-        self.ledger.note(&format!("{} and {} hear each other no more ({ways})", front.name, ingester.name));
+        self.ledger.note(&format!("{} and {} hear each other no more ({ways})", front.name, machine.name));
         if ways != 1 {
             self.cluster.links.cut(&one, &other);
         }
@@ -191,6 +208,11 @@ impl<'a> Plan<'a> {
         let machine = all[self.below(all.len() as u64) as usize];
         self.ledger.note(&format!("{} alone does not reach etcd", machine.name));
         all.iter().for_each(|other| other.cut_off_etcd(other.name == machine.name));
+    }
+
+    fn delay_etcd(&self) {
+        self.ledger.note("etcd is slow");
+        self.machines.all().for_each(|machine| machine.delay_etcd(Duration::from_millis(self.below(1000))));
     }
 
     /// It may be back without what it had, and somebody may start then who knows nothing else.
@@ -290,6 +312,7 @@ impl<'a> Plan<'a> {
         self.empty_disks();
         for machine in self.machines.all() {
             machine.cut_off_etcd(false);
+            machine.delay_etcd(Duration::ZERO);
             machine.skew(0);
         }
         self.cluster.sleep(Duration::from_millis(100)).await;

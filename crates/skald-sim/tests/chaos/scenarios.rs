@@ -11,19 +11,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Enough for leases to expire and for the ring to settle.
-const SETTLES: Duration = Duration::from_secs(30);
+pub const SETTLES: Duration = Duration::from_secs(30);
 const MOMENT: Duration = Duration::from_millis(100);
 
-struct Stage {
-    cluster: Cluster,
-    ledger: Ledger,
-    front: Arc<Machine>,
+pub struct Stage {
+    pub cluster: Cluster,
+    pub ledger: Ledger,
+    pub front: Arc<Machine>,
     ingesters: RefCell<Vec<Arc<Machine>>>,
 }
 
 /// Plays a script on three ingesters in three zones. Uploads fail, so entries stay where they were acknowledged. Afterwards everything heals, and answers must be
 /// complete again.
-fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
+pub fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
+    let _log = super::log();
     let cluster = Cluster::new(0);
     let ledger = Ledger::new(cluster.clone(), "scenario".to_owned());
     let stage = Stage { cluster: cluster.clone(), ledger, front: cluster.front("front"), ingesters: RefCell::default() };
@@ -47,12 +48,12 @@ fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
     cluster.end();
 }
 
-fn address(machine: &Machine) -> String {
+pub fn address(machine: &Machine) -> String {
     machine.address().expect("it runs")
 }
 
 impl Stage {
-    async fn join<const N: usize>(&self, names_and_zones: [(&str, &str); N]) -> [Arc<Machine>; N] {
+    pub async fn join<const N: usize>(&self, names_and_zones: [(&str, &str); N]) -> [Arc<Machine>; N] {
         let machines = names_and_zones.map(|(name, zone)| self.cluster.ingester(name, zone));
         for machine in &machines {
             machine.set_address(&format!("{}:9095", machine.name));
@@ -63,34 +64,34 @@ impl Stage {
         machines
     }
 
-    async fn restart(&self, machine: &Arc<Machine>, damage: Damage) {
+    pub async fn restart(&self, machine: &Arc<Machine>, damage: Damage) {
         machine.end(damage);
         self.cluster.sleep(MOMENT).await;
         machine.start();
         self.cluster.sleep(MOMENT).await;
     }
 
-    async fn kill(&self, machines: &[&Machine]) {
+    pub async fn kill(&self, machines: &[&Machine]) {
         machines.iter().for_each(|machine| machine.end(Damage::None));
         self.cluster.sleep(SETTLES).await;
     }
 
     /// The front reaches all ingesters but these.
-    fn hide(&self, ingesters: &[&Machine]) {
+    pub fn hide(&self, ingesters: &[&Machine]) {
         self.cluster.links.heal();
         ingesters.iter().for_each(|ingester| self.cluster.links.cut(&address(&self.front), &address(ingester)));
     }
 
-    async fn push(&self) -> bool {
+    pub async fn push(&self) -> bool {
         self.ledger.push_once(&self.front).await
     }
 
-    async fn ask(&self) {
+    pub async fn ask(&self) {
         self.ledger.ask("reader", &self.front).await;
     }
 
     /// Asks a querier that remembers no ring.
-    async fn ask_new_querier(&self) {
+    pub async fn ask_new_querier(&self) {
         self.restart(&self.front, Damage::Replaced).await;
         self.cluster.sleep(SETTLES).await;
         self.ask().await;
