@@ -78,7 +78,7 @@ impl Inner {
 type Whole = (Selected, Vec<SelectedRows>);
 
 /// The whole answer of one ingester, if there is `room` for it.
-async fn ask(
+pub(crate) async fn ask(
     ingester: &dyn Ingester,
     disk: DiskId,
     tenant: &TenantId,

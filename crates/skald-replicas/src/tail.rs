@@ -2,14 +2,15 @@
 
 use crate::Inner;
 use crate::members::Contact;
-use futures::future::{BoxFuture, FutureExt, ready};
-use futures::stream::{BoxStream, SelectAll, StreamExt, TryStreamExt, iter, once, unfold};
-use skald_model::{DiskId, StreamChunks, StreamRows, TenantId, TimeRange};
+use crate::select::ask;
+use futures::future::{BoxFuture, FutureExt, join, ready};
+use futures::stream::{BoxStream, SelectAll, StreamExt, iter, once, unfold};
+use skald_model::{DiskId, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp};
 use skald_ring::{Member, MemberState, View};
-use skald_rpc::{Missed, Replies, SelectError, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use skald_rpc::{Missed, Replies, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tracing::warn;
 
@@ -19,6 +20,11 @@ const RETRY_EVERY: Duration = Duration::from_secs(5);
 const JOINS_SOON: Duration = Duration::from_millis(500);
 /// Most bytes that an ingester which joined may hold by the time that it is followed.
 const HELD_MAX: u64 = 64 << 20;
+/// Time is counted in ticks, so that it does not pass while this process stands still and cannot notice a broken stream.
+const TICK: Duration = Duration::from_secs(1);
+/// How long a member still counts as missing after a gap. The copies of an entry arrive up to ten seconds apart, and a dead connection shows after six: two gaps that
+/// seem to follow each other can hide the same entry.
+const GAP_TICKS: u32 = 20;
 
 /// Follows a tenant's streams on all members, and on those that join later. Copies of an entry come as often as members send them.
 ///
@@ -26,7 +32,7 @@ const HELD_MAX: u64 = 64 << 20;
 /// stream ends with an error.
 pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailRequest) -> Result<TailStream, TailError> {
     let wanted = Wanted { tenant, request };
-    let call = |_: &Member, contact: Arc<Contact>| wanted.clone().open(contact);
+    let call = |member: &Member, contact: Arc<Contact>| wanted.clone().open(contact, member.disk).boxed();
     let mut asked = inner.ask_all(&call, None).await;
     if let Some(at) = asked.errors.iter().position(|error| matches!(error, TailError::Selector(_))) {
         return Err(asked.errors.swap_remove(at));
@@ -34,13 +40,17 @@ pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailReq
     if let Some(missing) = asked.missing {
         return Err(asked.errors.pop().unwrap_or(TailError::Unavailable(missing)));
     }
-    let known = asked.view.members.iter().map(|member| member.disk).collect();
-    let mut following = Following { inner, wanted, view: asked.view.clone(), members: HashMap::new(), known, events: SelectAll::new() };
-    for (disk, stream) in asked.answers {
-        following.members.insert(disk, Source::Sends);
-        following.add(disk, events(stream));
+    let (view, tick) = (asked.view, inner.clock.sleep(TICK));
+    let mut following = Following { inner, wanted, view: view.clone(), members: BTreeMap::new(), events: SelectAll::new(), tick };
+    let mut streams = BTreeMap::from_iter(asked.answers);
+    for member in view.members.iter().filter(|member| !member.is_lost()) {
+        let stream = streams.remove(&member.disk);
+        following.members.insert(member.disk, Followed::new(member, &view, if stream.is_some() { Source::Sends } else { Source::Silent }));
+        match stream {
+            Some(stream) => following.add(member.disk, events(stream)),
+            None => following.open(member.disk, Duration::ZERO),
+        }
     }
-    following.join(&asked.view);
     let batches = unfold(Some(following), |following| async move {
         let mut following = following?;
         match following.next().await {
@@ -64,34 +74,63 @@ enum Source {
     New,
     Sends,
     Silent,
+    /// It is no member any more, and its stream has ended.
+    Gone,
+}
+
+struct Followed {
+    member: Member,
+    /// The last view that has it.
+    view: Arc<View>,
+    source: Source,
+    /// Ticks for which its last gap still counts.
+    gap: u32,
+}
+
+impl Followed {
+    fn new(member: &Member, view: &Arc<View>, source: Source) -> Self {
+        Followed { member: member.clone(), view: view.clone(), source, gap: 0 }
+    }
+
+    fn is_missing(&self) -> bool {
+        self.source == Source::Silent || self.gap > 0
+    }
 }
 
 impl Wanted {
-    fn open(self, contact: Arc<Contact>) -> BoxFuture<'static, Result<TailStream, TailError>> {
-        async move { contact.ingester.tail(&self.tenant, self.request).await }.boxed()
+    /// A stream does not say whose it is, so an empty query checks that the address still belongs to `disk`.
+    async fn open(self, contact: Arc<Contact>, disk: DiskId) -> Result<TailStream, TailError> {
+        let check = self.held(&contact, disk, TimeRange { start: Timestamp(0), end: Timestamp(1) });
+        let (stream, checked) = join(contact.ingester.tail(&self.tenant, self.request.clone()), check).await;
+        stream.and_then(|stream| checked.map(|_| stream))
     }
 
-    /// The same of an ingester that joined after the tail began: all that it has in memory comes first.
-    async fn open_new(self, contact: Arc<Contact>) -> Result<TailStream, TailError> {
-        let stream = self.clone().open(contact.clone()).await?;
+    /// What an ingester has in memory, and whether it has flushed more.
+    async fn held(&self, contact: &Contact, disk: DiskId, range: TimeRange) -> Result<(Vec<SelectedRows>, bool), TailError> {
         let request = SelectRequest {
-            selectors: vec![self.request.selector],
+            selectors: vec![self.request.selector.clone()],
             line_filters: String::new(),
-            range: TimeRange::ALL,
+            range,
             labels_only: false,
-            with_objects: false,
+            with_objects: true,
             room: HELD_MAX,
             time_left: None,
             replies: Replies::default(),
         };
-        let failed = |error: SelectError| TailError::Unavailable(error.to_string());
-        let selected = contact.ingester.select(&self.tenant, request).await.map_err(failed)?;
-        let parts: Vec<SelectedRows> = selected.rows.try_collect().await.map_err(failed)?;
+        let answer = ask(&*contact.ingester, disk, &self.tenant, request, &AtomicU64::new(HELD_MAX)).await;
+        let (selected, rows) = answer.map_err(|error| TailError::Unavailable(error.to_string()))?;
+        Ok((rows, selected.covered.iter().any(|covered| !covered.objects.is_empty())))
+    }
+
+    /// Follows an ingester that joined after the tail began: all that it has in memory comes first. Also says whether that leaves a gap.
+    async fn open_new(self, contact: Arc<Contact>, disk: DiskId) -> Result<(TailStream, bool), TailError> {
+        let stream = contact.ingester.tail(&self.tenant, self.request.clone()).await?;
+        let (parts, has_flushed) = self.held(&contact, disk, TimeRange::ALL).await?;
         let of_stream =
             |stream: StreamChunks| stream.chunks.into_iter().map(move |rows| StreamRows { labels: stream.labels.clone(), rows });
         let rows: Vec<StreamRows> = parts.into_iter().flat_map(|part| part.streams).flat_map(of_stream).collect();
         let held = (!rows.is_empty()).then(|| Ok(TailBatch { rows, missed: Missed::default() }));
-        Ok(iter(held).chain(stream).boxed())
+        Ok((iter(held).chain(stream).boxed(), has_flushed))
     }
 }
 
@@ -99,14 +138,15 @@ struct Following {
     inner: Arc<Inner>,
     wanted: Wanted,
     view: Arc<View>,
-    members: HashMap<DiskId, Source>,
-    /// Disks that were followed once, or were there when the tail began.
-    known: HashSet<DiskId>,
+    members: BTreeMap<DiskId, Followed>,
+    tick: BoxFuture<'static, ()>,
     events: SelectAll<BoxStream<'static, (DiskId, Event)>>,
 }
 
 enum Event {
-    Begun,
+    Begun {
+        after_gap: bool,
+    },
     Batch(TailBatch),
     Broken(TailError),
     /// The last.
@@ -129,28 +169,28 @@ impl Following {
     /// Follows the members of `view` that are not followed yet.
     fn join(&mut self, view: &Arc<View>) {
         self.view = view.clone();
-        let disks: BTreeSet<DiskId> = view.members.iter().filter(|member| !member.is_lost()).map(|member| member.disk).collect();
-        self.members.retain(|disk, _| disks.contains(disk));
-        for disk in disks {
-            if let Entry::Vacant(place) = self.members.entry(disk) {
-                place.insert(Source::New);
-                self.open(disk, Duration::ZERO);
+        for member in view.members.iter().filter(|member| !member.is_lost()) {
+            let before = self.members.remove(&member.disk);
+            let is_asked = before.as_ref().is_some_and(|before| before.source != Source::Gone);
+            let (source, gap) = before.map_or((Source::New, 0), |before| (if is_asked { before.source } else { Source::New }, before.gap));
+            self.members.insert(member.disk, Followed { gap, ..Followed::new(member, view, source) });
+            if !is_asked {
+                self.open(member.disk, Duration::ZERO);
             }
         }
     }
 
     /// Asks a member after a pause.
     fn open(&mut self, disk: DiskId, pause: Duration) {
-        let Some(member) = self.view.members.iter().find(|member| member.disk == disk && !member.is_lost()) else { return };
-        let (inner, wanted, address) = (self.inner.clone(), self.wanted.clone(), member.address.clone());
-        let is_known = self.known.contains(&disk);
+        let Followed { member, source, .. } = &self.members[&disk];
+        let (inner, wanted, address, is_new) = (self.inner.clone(), self.wanted.clone(), member.address.clone(), *source == Source::New);
         let open = async move {
             inner.clock.sleep(pause).await;
             let contact = inner.members.contact(&address).map_err(TailError::Unavailable)?;
-            if is_known { wanted.open(contact).await } else { wanted.open_new(contact).await }
+            if is_new { wanted.open_new(contact, disk).await } else { Ok((wanted.open(contact, disk).await?, true)) }
         };
-        let events = once(open).flat_map(|opened: Result<TailStream, TailError>| match opened {
-            Ok(stream) => once(ready(Event::Begun)).chain(events(stream)).boxed(),
+        let events = once(open).flat_map(|opened| match opened {
+            Ok((stream, after_gap)) => once(ready(Event::Begun { after_gap })).chain(events(stream)).boxed(),
             // It was said when it broke off that it is away.
             Err(_) => once(ready(Event::Ended)).boxed(),
         });
@@ -160,38 +200,60 @@ impl Following {
     /// The next batch of any member. Nothing is lost when this is given up.
     async fn next(&mut self) -> Result<TailBatch, TailError> {
         loop {
-            // Who left is not missing, though its stream may end before that is heard.
-            let newest = self.inner.views.view();
-            if !Arc::ptr_eq(&newest, &self.view) {
-                self.join(&newest);
-            }
-            let silent = self.view.members.iter().filter(|member| matches!(self.members.get(&member.disk), None | Some(Source::Silent)));
-            let silent: Vec<&str> = silent.map(|member| member.id.as_str()).collect();
-            if !self.view.is_complete(&silent) {
-                return Err(TailError::Unavailable(format!("too few ingesters can be followed, no answer from {}", silent.join(", "))));
-            }
+            self.check()?;
             let inner = self.inner.clone();
             tokio::select! {
                 biased;
-                event = self.events.next() => match event {
-                    Some((disk, Event::Begun)) => {
-                        self.known.insert(disk);
-                        self.members.insert(disk, Source::Sends);
-                    }
-                    Some((_, Event::Batch(batch))) => return Ok(batch),
-                    Some((disk, Event::Broken(error))) => warn!(tenant = %self.wanted.tenant, %disk, %error, "the stream of an ingester broke off"),
-                    Some((disk, Event::Ended)) => {
-                        // Who joins has acknowledged nothing yet.
-                        let joins = self.view.members.iter().any(|member| member.disk == disk && member.state == MemberState::Joining);
-                        let (source, pause) = if joins { (Source::New, JOINS_SOON) } else { (Source::Silent, RETRY_EVERY) };
-                        self.members.entry(disk).and_modify(|known| *known = source);
-                        self.open(disk, pause);
-                    }
-                    None => return Err(TailError::Unavailable("no ingester can be followed".to_owned())),
-                },
                 view = inner.views.changed(&self.view) => self.join(&view),
+                () = &mut self.tick => self.on_tick().await?,
+                Some((disk, event)) = self.events.next() => {
+                    if let Some(batch) = self.on_event(disk, event) {
+                        return Ok(batch);
+                    }
+                }
             }
         }
+    }
+
+    /// Fails if all copies of an entry may have been missed, also on members that have left since.
+    fn check(&self) -> Result<(), TailError> {
+        let missing = || self.members.values().filter(|followed| followed.is_missing());
+        let names: Vec<&str> = missing().map(|followed| followed.member.id.as_str()).collect();
+        let former = missing().map(|followed| &followed.view).filter(|view| !Arc::ptr_eq(view, &self.view));
+        if former.chain([&self.view]).all(|view| view.is_complete(&names)) {
+            return Ok(());
+        }
+        Err(TailError::Unavailable(format!("too few ingesters can be followed, no answer from {}", names.join(", "))))
+    }
+
+    async fn on_tick(&mut self) -> Result<(), TailError> {
+        self.tick = self.inner.clock.sleep(TICK);
+        self.members.values_mut().for_each(|followed| followed.gap = followed.gap.saturating_sub(1));
+        self.members.retain(|_, followed| followed.source != Source::Gone || followed.is_missing());
+        // Others may know of members that this process does not.
+        let heard = self.inner.numbers.heard();
+        if heard > self.view.number {
+            self.inner.views.catch_up(heard).await.map_err(TailError::Unavailable)?;
+        }
+        Ok(())
+    }
+
+    fn on_event(&mut self, disk: DiskId, event: Event) -> Option<TailBatch> {
+        let followed = self.members.get_mut(&disk).expect("a member is kept until its stream has ended");
+        match event {
+            Event::Begun { after_gap: true } => (followed.source, followed.gap) = (Source::Sends, GAP_TICKS),
+            Event::Begun { after_gap: false } => followed.source = Source::Sends,
+            Event::Batch(batch) => return Some(batch),
+            Event::Broken(error) => warn!(tenant = %self.wanted.tenant, %disk, %error, "the stream of an ingester broke off"),
+            Event::Ended if !self.view.has_disk(disk) => (followed.source, followed.gap) = (Source::Gone, GAP_TICKS),
+            // Who joins has acknowledged nothing yet.
+            Event::Ended if followed.source == Source::New && followed.member.state == MemberState::Joining => self.open(disk, JOINS_SOON),
+            Event::Ended => {
+                followed.source = Source::Silent;
+                self.open(disk, RETRY_EVERY);
+            }
+        }
+        None
     }
 }
 

@@ -15,6 +15,13 @@ fn next(cluster: &Cluster, stream: &mut TailStream) -> Vec<u64> {
     found
 }
 
+fn fails_within(cluster: &Cluster, stream: &mut TailStream, seconds: u64) -> bool {
+    (0..=seconds).any(|_| {
+        cluster.world.clock.advance(Duration::from_secs(1));
+        matches!(stream.next().now_or_never(), Some(Some(Err(TailError::Unavailable(_)))))
+    })
+}
+
 fn send(cluster: &Cluster, number: usize, entries: u64) {
     let missed = Missed { entries, ..Missed::default() };
     cluster.nodes[number].inner.send_to_tails(&tenant(), &TailBatch { rows: Vec::new(), missed });
@@ -36,8 +43,11 @@ fn an_ingester_that_joins_is_followed_and_one_that_leaves_is_not_missed() {
     assert!(next(&cluster, &mut stream).is_empty());
     (0..5).for_each(|number| send(&cluster, number, number as u64));
     assert_eq!(next(&cluster, &mut stream), [0, 1, 2, 3, 4]);
-    cluster.ring.set(View::new(3, 3, members(5).split_off(2)));
-    (0..2).for_each(|number| cluster.nodes[number].inner.end_tails(true));
+    for number in 0..2 {
+        cluster.ring.set(View::new(3 + number as u64, 3, members(5).split_off(number + 1)));
+        cluster.nodes[number].inner.end_tails(true);
+        assert!(!fails_within(&cluster, &mut stream, 30));
+    }
     send(&cluster, 4, 7);
     assert_eq!(next(&cluster, &mut stream), [7]);
 }
@@ -93,4 +103,44 @@ fn too_few_ingesters_fail_the_tail_at_once_and_a_wrong_selector_too() {
     let wrong = cluster.wait(cluster.replicas.tail(&tenant(), TailRequest { selector: "{".to_owned() })).0;
     assert!(matches!(wrong, Err(TailError::Selector(_))));
     cluster.world.spawner.run_until_idle();
+}
+
+#[test]
+fn two_gaps_fail_the_tail_unless_they_are_far_apart() {
+    for (has_left, apart, fails) in [(false, 10, true), (true, 10, true), (false, 30, false)] {
+        let cluster = Cluster::new(4);
+        let mut stream = tail(&cluster).expect("all agree");
+        if has_left {
+            cluster.ring.set(View::new(2, 3, members(4).split_off(1)));
+        }
+        cluster.nodes[0].inner.end_tails(true);
+        assert!(!fails_within(&cluster, &mut stream, apart));
+        cluster.nodes[1].inner.end_tails(true);
+        assert_eq!(fails_within(&cluster, &mut stream, 0), fails, "{has_left} {apart}");
+    }
+}
+
+#[test]
+fn an_ingester_that_was_silent_at_the_start_counts_as_missing() {
+    let cluster = Cluster::new(3);
+    cluster.set(0, Mood::Silent);
+    let mut stream = tail(&cluster).expect("two suffice");
+    cluster.nodes[1].inner.end_tails(true);
+    assert!(fails_within(&cluster, &mut stream, 0));
+}
+
+#[test]
+fn another_disk_at_the_address_of_a_member_does_not_count() {
+    let cluster = Cluster::new(3);
+    cluster.set(0, Mood::Dead);
+    cluster.nodes[1].replace_disk(9);
+    assert!(matches!(tail(&cluster), Err(TailError::Unavailable(_))));
+}
+
+#[test]
+fn a_newer_ring_that_cannot_be_read_fails_the_tail() {
+    let cluster = Cluster::new(3);
+    let mut stream = tail(&cluster).expect("all agree");
+    cluster.numbers.hear(2);
+    assert!(fails_within(&cluster, &mut stream, 1));
 }

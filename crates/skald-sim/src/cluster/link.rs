@@ -249,14 +249,20 @@ impl Ingester for Link {
             let (tenant, request) = (tenant.clone(), request.clone());
             async move { ingester.tail(&tenant, request).await }.boxed()
         };
-        let mut batches = self.call(None, work).await.unwrap_or_else(|NoAnswer(why)| Err(TailError::Unavailable(why)))?;
+        let batches = self.call(None, work).await.unwrap_or_else(|NoAnswer(why)| Err(TailError::Unavailable(why)))?;
         let process =
             self.links.end(&self.to).ok_or_else(|| TailError::Unavailable(format!("the connection to {} broke", self.to)))?.process;
         let (sent, received) = mpsc::unbounded();
         let task = async move {
-            while let Some(batch) = batches.next().await {
-                if !links.carry(&to, &from).await {
-                    links.clock.sleep(DEAD_AFTER).await;
+            // Batches travel together, and arrive in order.
+            let carry = |batch| {
+                let dead = links.clock.sleep(DEAD_AFTER);
+                links.carry(&to, &from).map(move |arrives| (batch, arrives, dead))
+            };
+            let mut batches = batches.map(carry).buffered(usize::MAX);
+            while let Some((batch, arrives, dead)) = batches.next().await {
+                if !arrives {
+                    dead.await;
                     let _ = sent.unbounded_send(Err(TailError::Unavailable(format!("the connection to {to} broke"))));
                     return;
                 }
