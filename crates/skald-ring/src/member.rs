@@ -111,7 +111,8 @@ mod hex {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
     pub(super) fn serialize<S: Serializer>(tokens: &[u32], serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&tokens.iter().map(|token| format!("{token:08x}")).collect::<String>())
+        let digits = |token: u32| (0..8).rev().filter_map(move |place| char::from_digit((token >> (4 * place)) & 15, 16));
+        serializer.serialize_str(&tokens.iter().copied().flat_map(digits).collect::<String>())
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u32>, D::Error> {

@@ -161,6 +161,12 @@ impl View {
         zones.len() < self.quorum() && self.earlier.iter().all(|layout| layout.can_lack(&missing))
     }
 
+    /// The ring remembers lost disks and earlier layouts until every member has stored what it acknowledged before the view with this number. 0 if there are none.
+    pub fn awaits_stored(&self) -> u64 {
+        let layouts = self.earlier.iter().map(|layout| layout.until);
+        self.members.iter().map(|member| member.lost_since).chain(layouts).max().unwrap_or(0)
+    }
+
     /// As it comes back from where it was stored.
     pub(crate) fn as_stored(&self) -> View {
         View { is_contested: false, ..self.with_alive(|_| true) }

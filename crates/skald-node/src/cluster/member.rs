@@ -107,20 +107,19 @@ impl MemberIngester {
         info!(queued = tier.queued().len(), "the object store is there");
         self.uploader.start();
         let member = self.clone();
-        self.site.seams.spawner.spawn("store for lost members", Box::pin(async move { member.store_for_lost_members().await }));
+        self.site.seams.spawner.spawn("store for the ring", Box::pin(async move { member.store_for_the_ring().await }));
         loop {
             self.objects.catalog.forget_stored();
             clock.sleep(FORGET_EVERY).await;
         }
     }
 
-    /// A lost member is remembered until all others have stored what they had acknowledged before.
-    async fn store_for_lost_members(&self) {
+    /// A lost member, or an earlier layout of zones and copies, is remembered until all members have stored what they had acknowledged before.
+    async fn store_for_the_ring(&self) {
         let (ring, stored) = (self.membership.ring(), Mutex::new(0));
         loop {
             let view = ring.view();
-            let lost = view.members.iter().map(|member| member.lost_since).max().unwrap_or(0);
-            if lost > *stored.lock() {
+            if view.awaits_stored() > *stored.lock() {
                 self.ingester.flush("lost_member").await;
                 if self.uploader.flush_all().await > 0 {
                     self.site.seams.clock.sleep(AGAIN_AFTER).await;

@@ -220,3 +220,16 @@ fn a_compactor_stalls_before_its_manifest_and_another_takes_the_number() {
         assert_eq!(first().await, published, "a manifest never changes");
     });
 }
+
+#[test]
+fn a_zone_fails_after_an_ingester_has_moved_into_it() {
+    play(async |stage, [a, b, _]| {
+        stage.cluster.bucket.clear();
+        assert!(stage.push().await);
+        b.move_to(&a.zone());
+        stage.restart(&b, Damage::None).await;
+        stage.cluster.sleep(SETTLES).await;
+        stage.hide(&[&a, &b]);
+        assert!(stage.ledger.ask("reader", &stage.front).await.is_some(), "only one zone is missing");
+    });
+}
