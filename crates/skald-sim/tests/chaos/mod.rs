@@ -122,3 +122,11 @@ impl Machines {
         self.ingesters[..count].iter().chain(&self.fronts).chain(&self.compactors)
     }
 }
+
+#[test]
+fn a_seed_frees_its_bucket() {
+    let story = Story::new(0);
+    let bucket = Arc::downgrade(&story.cluster.bucket);
+    story.run();
+    assert_eq!(bucket.strong_count(), 0, "a long run would fill the memory");
+}

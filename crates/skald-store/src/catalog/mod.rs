@@ -29,7 +29,7 @@ pub use table::Table;
 
 use crate::cache::cache;
 use crate::manifest::Listing;
-use crate::table_index::Shelf;
+use crate::table_index::{OwnedShelf, Shelf};
 use crate::{ObjectName, ObjectStore, StoreError, TableFile, TableId};
 use futures::future::join_all;
 use manifests::LOADS_MAX;
@@ -70,7 +70,7 @@ pub struct Catalog {
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
     /// Bounds the manifests that are read at a time.
     loads: Semaphore,
-    indexes: Arc<Shelf>,
+    indexes: OwnedShelf,
     footers: Cache<(u64, Kind), FooterPart, FooterWeight>,
     pages: Cache<(u64, u32), FilterPage, PageWeight>,
     next_id: AtomicU64,
@@ -157,7 +157,7 @@ impl Catalog {
     /// Knows no table.
     fn empty(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics) -> Self {
         Catalog {
-            indexes: Shelf::new(store.clone(), sizes.indexes, metrics.index.clone()),
+            indexes: OwnedShelf(Shelf::new(store.clone(), sizes.indexes, metrics.index.clone())),
             store,
             opened: clock.monotonic(),
             clock,

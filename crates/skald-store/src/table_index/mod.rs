@@ -119,6 +119,23 @@ impl IndexMetrics {
     }
 }
 
+/// Empties the shelf when dropped. Open indexes point back to it, so it would never be freed otherwise.
+pub(crate) struct OwnedShelf(pub(crate) Arc<Shelf>);
+
+impl std::ops::Deref for OwnedShelf {
+    type Target = Arc<Shelf>;
+
+    fn deref(&self) -> &Arc<Shelf> {
+        &self.0
+    }
+}
+
+impl Drop for OwnedShelf {
+    fn drop(&mut self) {
+        self.open.clear();
+    }
+}
+
 impl Shelf {
     pub(crate) fn new(store: Arc<dyn ObjectStore>, bytes: u64, metrics: IndexMetrics) -> Arc<Self> {
         let of_streams = bytes / STREAMS_SHARE;
