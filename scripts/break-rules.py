@@ -15,7 +15,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ["cargo", "test", "--workspace", "--test", "failures", "--no-run"]
-SCENARIOS = "scenarios"
+SCENARIOS = "chaos::scenarios"
 SEEDED = "every_acknowledged_entry"
 SWITCH = "SKALD_BROKEN_RULE"
 
@@ -166,8 +166,38 @@ BREAKS = [
     Break(
         "a tail reports when too few ingesters can be followed",
         "crates/skald-replicas/src/tail.rs",
-        "if !self.view.is_complete(&silent) {",
-        "if !self.view.is_complete(&silent) && !BROKEN {",
+        "|view| view.is_complete(&names)",
+        "|view| BROKEN || view.is_complete(&names)",
+    ),
+    Break(
+        "an earlier layout of zones is forgotten once everything is stored",
+        "crates/skald-ring/src/view.rs",
+        ".chain(layouts)",
+        ".chain(layouts.filter(|_| !BROKEN))",
+    ),
+    Break(
+        "a watch of etcd starts again if etcd went back before it began",
+        "crates/skald-ring/src/ring.rs",
+        "let known = Known::of(self.0.records.read().await?)?;\n        if known",
+        "let known = Known::of(if BROKEN { first } else { self.0.records.read().await? })?;\n        if known",
+    ),
+    Break(
+        "a saved ring is not given up for one that has only joining members",
+        "crates/skald-ring/src/ring.rs",
+        "&& is_working &&",
+        "&& (BROKEN || is_working) &&",
+    ),
+    Break(
+        "a fragment that another querier does not count is taken back",
+        "crates/skald-querier/src/queries/spread/mod.rs",
+        "left.extend(one.left);",
+        "if !BROKEN { left.extend(one.left); }",
+    ),
+    Break(
+        "a fragment gets only half of the time that its query has left",
+        "crates/skald-querier/src/queries/spread/mod.rs",
+        "|left| left / 2",
+        "|left| if BROKEN { left } else { left / 2 }",
     ),
 ]
 

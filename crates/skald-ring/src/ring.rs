@@ -1,8 +1,8 @@
 use crate::known::{DELETES, Known, Role, Unreadable, VIEW};
 use crate::orphaned::Doubt;
-use crate::records::{Change, Expected, Records, RecordsError, Snapshot};
+use crate::records::{Change, Expected, Records, RecordsError};
 use crate::view::MAX_COPIES;
-use crate::{Member, View, rules};
+use crate::{Member, MemberState, View, rules};
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use skald_model::seam::Seams;
@@ -42,7 +42,7 @@ struct State {
     known: Known,
     /// How often the records were watched anew. What was read before does not count then: a store that was restored has lower revisions.
     watch: u64,
-    /// The view in force is that of an earlier process, which was no member: any ring that etcd has goes before it.
+    /// The view in force is that of an earlier process, which was no member: any working ring that etcd has goes before it.
     is_kept: bool,
     doubt: Doubt,
 }
@@ -318,9 +318,14 @@ impl Ring {
 
     /// Reads all records and applies their changes until the connection breaks.
     async fn follow_once(&self) -> Result<(), RingError> {
-        let snapshot: Snapshot = self.0.records.read().await?;
-        let mut changes = self.0.records.watch(snapshot.revision).await?;
-        let known = Known::of(snapshot)?;
+        let first = self.0.records.read().await?;
+        let from = first.revision;
+        let mut changes = self.0.records.watch(from).await?;
+        // If etcd was restored before the watch began, the watch waits for a revision that is far off, and no error says so.
+        let known = Known::of(self.0.records.read().await?)?;
+        if known.revision < from {
+            return Err(RingError::Contested);
+        }
         {
             let mut state = self.0.state.lock();
             state.watch += 1;
@@ -340,7 +345,9 @@ impl Ring {
 
     fn install(&self, state: &mut State) {
         let (known, current) = (&state.known, self.view());
-        let is_over = state.doubt.is_orphaned(known, &current) || (state.is_kept && !known.includes(current.name()));
+        // A new ingester may be the first to reach an emptied etcd. Its ring does not show that the former members are gone.
+        let is_working = known.view.iter().flat_map(|view| &view.members).any(|member| member.state != MemberState::Joining);
+        let is_over = state.doubt.is_orphaned(known, &current) || (state.is_kept && is_working && !known.includes(current.name()));
         if is_over && known.view.is_some() {
             warn!(
                 before = current.number,

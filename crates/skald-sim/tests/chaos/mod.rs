@@ -1,7 +1,6 @@
 //! What a seed makes of a cluster.
 
 mod follower;
-mod fragments;
 mod last_copy;
 mod ledger;
 mod plan;
@@ -23,6 +22,7 @@ const FOLLOWERS: usize = 1;
 const HEALS_WITHIN: Duration = Duration::from_secs(600);
 /// After this everything is stored and merged.
 const MERGED_AFTER: Duration = Duration::from_secs(240);
+const SPREAD: &str = "skald_querier_fragments_spread_total";
 
 /// The machines of one seed, and what happens to them.
 pub struct Story {
@@ -98,7 +98,7 @@ impl Story {
             let days = verify(cluster.bucket.as_ref(), &owner, skald_model::TimeRange::ALL, &[], &skald_testkit::InlinePool).await;
             assert_eq!(days.expect("the bucket has healed").into_values().flat_map(|day| day.findings).next(), None);
         });
-        let shared = machines.fronts.iter().filter_map(|front| front.counter(fragments::SPREAD)).sum();
+        let shared = machines.fronts.iter().filter_map(|front| front.counter(SPREAD)).sum();
         cluster.end();
         ledger.told(shared)
     }

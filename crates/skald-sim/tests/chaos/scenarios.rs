@@ -1,5 +1,7 @@
 //! Scripted failures. Each needs several faults in the right order, which random plans almost never draw. The ledger checks the answers as it does for a plan.
 
+mod fragments;
+
 use super::HEALS_WITHIN;
 use super::ledger::Ledger;
 use skald_model::Day;
@@ -11,19 +13,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Enough for leases to expire and for the ring to settle.
-pub const SETTLES: Duration = Duration::from_secs(30);
+const SETTLES: Duration = Duration::from_secs(30);
 const MOMENT: Duration = Duration::from_millis(100);
 
-pub struct Stage {
-    pub cluster: Cluster,
-    pub ledger: Ledger,
-    pub front: Arc<Machine>,
+struct Stage {
+    cluster: Cluster,
+    ledger: Ledger,
+    front: Arc<Machine>,
     ingesters: RefCell<Vec<Arc<Machine>>>,
 }
 
 /// Plays a script on three ingesters in three zones. Uploads fail, so entries stay where they were acknowledged. Afterwards everything heals, and answers must be
 /// complete again.
-pub fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
+fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
     let _log = super::log();
     let cluster = Cluster::new(0);
     let ledger = Ledger::new(cluster.clone(), "scenario".to_owned());
@@ -48,12 +50,12 @@ pub fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
     cluster.end();
 }
 
-pub fn address(machine: &Machine) -> String {
+fn address(machine: &Machine) -> String {
     machine.address().expect("it runs")
 }
 
 impl Stage {
-    pub async fn join<const N: usize>(&self, names_and_zones: [(&str, &str); N]) -> [Arc<Machine>; N] {
+    async fn join<const N: usize>(&self, names_and_zones: [(&str, &str); N]) -> [Arc<Machine>; N] {
         let machines = names_and_zones.map(|(name, zone)| self.cluster.ingester(name, zone));
         for machine in &machines {
             machine.set_address(&format!("{}:9095", machine.name));
@@ -64,34 +66,34 @@ impl Stage {
         machines
     }
 
-    pub async fn restart(&self, machine: &Arc<Machine>, damage: Damage) {
+    async fn restart(&self, machine: &Arc<Machine>, damage: Damage) {
         machine.end(damage);
         self.cluster.sleep(MOMENT).await;
         machine.start();
         self.cluster.sleep(MOMENT).await;
     }
 
-    pub async fn kill(&self, machines: &[&Machine]) {
+    async fn kill(&self, machines: &[&Machine]) {
         machines.iter().for_each(|machine| machine.end(Damage::None));
         self.cluster.sleep(SETTLES).await;
     }
 
     /// The front reaches all ingesters but these.
-    pub fn hide(&self, ingesters: &[&Machine]) {
+    fn hide(&self, ingesters: &[&Machine]) {
         self.cluster.links.heal();
         ingesters.iter().for_each(|ingester| self.cluster.links.cut(&address(&self.front), &address(ingester)));
     }
 
-    pub async fn push(&self) -> bool {
+    async fn push(&self) -> bool {
         self.ledger.push_once(&self.front).await
     }
 
-    pub async fn ask(&self) {
+    async fn ask(&self) {
         self.ledger.ask("reader", &self.front).await;
     }
 
     /// Asks a querier that remembers no ring.
-    pub async fn ask_new_querier(&self) {
+    async fn ask_new_querier(&self) {
         self.restart(&self.front, Damage::Replaced).await;
         self.cluster.sleep(SETTLES).await;
         self.ask().await;
@@ -231,5 +233,34 @@ fn a_zone_fails_after_an_ingester_has_moved_into_it() {
         stage.cluster.sleep(SETTLES).await;
         stage.hide(&[&a, &b]);
         assert!(stage.ledger.ask("reader", &stage.front).await.is_some(), "only one zone is missing");
+    });
+}
+
+#[test]
+fn etcd_is_emptied_between_the_read_and_the_watch_of_a_querier() {
+    play(async |stage, _| {
+        let Stage { cluster, front, .. } = stage;
+        // The revision grows beyond what the new etcd reaches soon.
+        cluster.sleep(20 * SETTLES).await;
+        front.delay_etcd(Duration::from_secs(1));
+        // This breaks the watch. A second later the querier learns of it; its read arrives after two seconds, its watch after four.
+        cluster.records.set_away(false);
+        cluster.sleep(Duration::from_secs(3)).await;
+        cluster.records.empty();
+        cluster.sleep(SETTLES).await;
+        front.delay_etcd(Duration::ZERO);
+        assert!(stage.ledger.ask("reader", front).await.is_some(), "the querier follows the ring that was put back");
+    });
+}
+
+#[test]
+fn a_restarted_querier_finds_only_a_new_ingester_in_an_emptied_etcd() {
+    play(async |stage, old| {
+        assert!(stage.push().await);
+        old.iter().for_each(|ingester| ingester.cut_off_etcd(true));
+        stage.cluster.records.empty();
+        stage.restart(&stage.front, Damage::None).await;
+        stage.join([("d", "z0")]).await;
+        stage.ask().await;
     });
 }

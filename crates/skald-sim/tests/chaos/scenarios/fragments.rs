@@ -1,6 +1,7 @@
 //! Scripted failures of a querier that is given fragments.
 
-use super::scenarios::{SETTLES, Stage, play};
+use super::{SETTLES, Stage, play};
+use crate::chaos::SPREAD;
 use futures::future::join_all;
 use skald_config::{ByteSize, Config};
 use skald_sim::cluster::Machine;
@@ -8,7 +9,6 @@ use skald_store::Fault;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub const SPREAD: &str = "skald_querier_fragments_spread_total";
 const TAKEN_BACK: &str = "skald_querier_fragments_taken_back_total";
 /// Every line has them all. Each makes another query, which the result cache cannot answer.
 const WORDS: [&str; 3] = ["l", "i", "n"];
