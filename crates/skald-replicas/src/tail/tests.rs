@@ -113,9 +113,9 @@ fn two_gaps_fail_the_tail_unless_they_are_far_apart() {
         if has_left {
             cluster.ring.set(View::new(2, 3, members(4).split_off(1)));
         }
-        cluster.nodes[0].inner.end_tails(true);
+        cluster.nodes[0].inner.end_tails(false);
         assert!(!fails_within(&cluster, &mut stream, apart));
-        cluster.nodes[1].inner.end_tails(true);
+        cluster.nodes[1].inner.end_tails(false);
         assert_eq!(fails_within(&cluster, &mut stream, 0), fails, "{has_left} {apart}");
     }
 }

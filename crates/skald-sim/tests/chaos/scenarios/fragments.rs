@@ -3,7 +3,8 @@
 use super::{SETTLES, Stage, play};
 use crate::chaos::SPREAD;
 use futures::future::join_all;
-use skald_config::{ByteSize, Config};
+use skald_config::{ByteSize, Config, Limits};
+use skald_model::seam::Clock;
 use skald_sim::cluster::Machine;
 use skald_store::Fault;
 use std::sync::Arc;
@@ -39,9 +40,9 @@ fn a_querier_hangs_on_a_fragment() {
         let peer = peer(stage, |_| ()).await;
         assert_eq!(count(stage, &WORDS[..1]).await, [true, false]);
         peer.set_paused(true);
-        // Reading here takes some of the query's time too.
-        stage.cluster.bucket.inject(Fault::Slow(Duration::from_millis(100)).always());
+        let began = stage.cluster.clock.monotonic();
         assert_eq!(count(stage, &WORDS[1..]).await, [true, true]);
+        assert!(stage.cluster.clock.monotonic() - began < Limits::default().query_timeout * 2 / 3, "time is left to read here");
     });
 }
 
