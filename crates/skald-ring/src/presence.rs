@@ -123,9 +123,10 @@ impl Ring {
                 // The task that watches the ring already warns when etcd is unreachable.
                 let _ = presence.keep(&ring).await;
                 tokio::select! {
+                    biased;
+                    _ = end.changed() => break,
                     _ = heard.changed() => {}
                     () = ring.seams().clock.sleep(EVERY) => {}
-                    _ = end.changed() => break,
                 }
             }
             let _ = presence.end(&ring).await;

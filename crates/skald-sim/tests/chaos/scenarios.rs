@@ -1,5 +1,7 @@
 //! Scripted failures. Each needs several faults in the right order, which random plans almost never draw. The ledger checks the answers as it does for a plan.
 
+mod fragments;
+
 use super::HEALS_WITHIN;
 use super::ledger::Ledger;
 use skald_model::Day;
@@ -24,6 +26,7 @@ struct Stage {
 /// Plays a script on three ingesters in three zones. Uploads fail, so entries stay where they were acknowledged. Afterwards everything heals, and answers must be
 /// complete again.
 fn play(script: impl AsyncFnOnce(&Stage, [Arc<Machine>; 3])) {
+    let _log = super::log();
     let cluster = Cluster::new(0);
     let ledger = Ledger::new(cluster.clone(), "scenario".to_owned());
     let stage = Stage { cluster: cluster.clone(), ledger, front: cluster.front("front"), ingesters: RefCell::default() };
@@ -217,5 +220,47 @@ fn a_compactor_stalls_before_its_manifest_and_another_takes_the_number() {
         cluster.bucket.release();
         cluster.sleep(SETTLES).await;
         assert_eq!(first().await, published, "a manifest never changes");
+    });
+}
+
+#[test]
+fn a_zone_fails_after_an_ingester_has_moved_into_it() {
+    play(async |stage, [a, b, _]| {
+        stage.cluster.bucket.clear();
+        assert!(stage.push().await);
+        b.move_to(&a.zone());
+        stage.restart(&b, Damage::None).await;
+        stage.cluster.sleep(SETTLES).await;
+        stage.hide(&[&a, &b]);
+        assert!(stage.ledger.ask("reader", &stage.front).await.is_some(), "only one zone is missing");
+    });
+}
+
+#[test]
+fn etcd_is_emptied_between_the_read_and_the_watch_of_a_querier() {
+    play(async |stage, _| {
+        let Stage { cluster, front, .. } = stage;
+        // The revision grows beyond what the new etcd reaches soon.
+        cluster.sleep(20 * SETTLES).await;
+        front.delay_etcd(Duration::from_secs(1));
+        // This breaks the watch. A second later the querier learns of it; its read arrives after two seconds, its watch after four.
+        cluster.records.set_away(false);
+        cluster.sleep(Duration::from_secs(3)).await;
+        cluster.records.empty();
+        cluster.sleep(SETTLES).await;
+        front.delay_etcd(Duration::ZERO);
+        assert!(stage.ledger.ask("reader", front).await.is_some(), "the querier follows the ring that was put back");
+    });
+}
+
+#[test]
+fn a_restarted_querier_finds_only_a_new_ingester_in_an_emptied_etcd() {
+    play(async |stage, old| {
+        assert!(stage.push().await);
+        old.iter().for_each(|ingester| ingester.cut_off_etcd(true));
+        stage.cluster.records.empty();
+        stage.restart(&stage.front, Damage::None).await;
+        stage.join([("d", "z0")]).await;
+        stage.ask().await;
     });
 }
