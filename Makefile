@@ -2,6 +2,8 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 CARGO ?= cargo
+# By `--bin`: `-p` would choose other features and compile the dependencies again.
+CLUSTER := --bin skald $(addprefix --bin skald-,distributor ingester querier compactor ruler)
 
 .PHONY: help run run-agent cluster chaos check test sim kubernetes fuzz props bench yardstick docs proto deny package images helm-check helm-e2e
 
@@ -25,13 +27,13 @@ run-agent: ## Build and start `skald-agent`, which sends this machine's log file
 cluster: ## Build and start a local cluster: etcd, S3, three ingesters, two distributors, two queriers, a ruler and a compactor. Ctrl-C stops it.
 	scripts/s3-server.sh > /dev/null
 	scripts/etcd.sh > /dev/null
-	$(CARGO) build --release -p skald -p skald-cluster -p integration-tests --bins
+	$(CARGO) build --release $(CLUSTER) --bin $@
 	target/release/cluster
 
 chaos: ## Kill, freeze and partition a local cluster under load; fails if an acknowledged line is silently missing (MINUTES=n, SEED=n, EARLIER=folder with another release's binaries to mix in).
 	scripts/s3-server.sh > /dev/null
 	scripts/etcd.sh > /dev/null
-	$(CARGO) build --release -p skald -p skald-cluster -p integration-tests --bins
+	$(CARGO) build --release $(CLUSTER) --bin $@
 	target/release/chaos --minutes $(or $(MINUTES),5) $(if $(SEED),--seed $(SEED)) $(if $(EARLIER),--earlier "$(EARLIER)")
 
 check: ## Format, clippy with warnings denied, docs, dependency policy, Python scripts.
@@ -70,7 +72,7 @@ bench: ## Micro-benchmarks.
 yardstick: ## Benchmark ingestion, memory, disk and queries against VictoriaLogs 1.52.2 (needs Go; LOGS=folder of *.log files, such as LogHub's).
 	@[ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }
 	GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
-	$(CARGO) build --release -p skald -p integration-tests --bin skald --bin yardstick
+	$(CARGO) build --release --bin skald --bin yardstick
 	target/release/yardstick "$(LOGS)" --merged --megabytes $(or $(MEGABYTES),256) --victoria-logs .tools/bin/victoria-logs
 
 docs: ## Regenerate docs/configuration.md and build the API documentation.
@@ -89,12 +91,12 @@ package: ## Build a Debian package and a tarball of the server and the agent, in
 
 images: ## Build the container image target/images/skald.tar. With docker or podman, compiles in a container and tags skald/skald; otherwise compiles on the host.
 	@if docker info > /dev/null 2>&1 || command -v podman > /dev/null; then scripts/images.sh target/images/skald.tar; \
-	else $(CARGO) build --release -p skald -p skald-cluster -p skald-agent --bins && scripts/images.sh target/images/skald.tar $(or $(CARGO_TARGET_DIR),target)/release; fi
+	else $(CARGO) build --release $(CLUSTER) --bin skald-agent && scripts/images.sh target/images/skald.tar $(or $(CARGO_TARGET_DIR),target)/release; fi
 
 helm-check: ## Check the chart without a cluster: schemas, configuration, alerts, invalid values.
 	$(CARGO) build -p skald -p skald-cluster -p skald-agent -p integration-tests --bins
 	scripts/helm-check.sh $(or $(CARGO_TARGET_DIR),target)/debug
 
 helm-e2e: ## Test chart installs, upgrades and kills under load, on a local three-node cluster (needs root and micromamba) or on KUBECONFIG's cluster with VALUES=file.
-	$(CARGO) build --release -p skald -p skald-cluster -p skald-agent --bins
+	$(CARGO) build --release $(CLUSTER) --bin skald-agent
 	scripts/helm-e2e.sh $(or $(CARGO_TARGET_DIR),target)/release
