@@ -91,7 +91,7 @@ impl Replayer<'_> {
         registry: &mut StreamRegistry,
         recovered: &mut Recovered,
     ) -> Result<(), RecoveryError> {
-        let mut replay = generation.replay();
+        let (mut replay, mut undecodable) = (generation.replay(), 0);
         for part in 0.. {
             self.flusher.wait_until_room().await;
             let at = GenerationPart { generation: generation.generation(), part };
@@ -100,10 +100,11 @@ impl Replayer<'_> {
             let work = move || fill(&filled, &mut replay, limit).map(|done| (done, replay));
             let (done, rest) = run_blocking(self.seams.spawner.as_ref(), work).await.map_err(|_| RecoveryError::Stopped)??;
             replay = rest;
+            undecodable += done.undecodable;
             recovered.rows += memtable.rows();
             note_streams(&memtable, registry, self.seams.clock.monotonic());
-            self.shared.add_sealed(memtable, done.is_some());
-            if let Some(undecodable) = done {
+            self.shared.add_sealed(memtable, done.is_last);
+            if done.is_last {
                 self.report(generation, replay.report(), undecodable, recovered);
                 return Ok(());
             }
@@ -137,11 +138,17 @@ fn note_streams(memtable: &Memtable, registry: &mut StreamRegistry, now: Duratio
     }
 }
 
-/// Reads records into `memtable`. Returns `None` once it holds `limit` bytes, or the number of undecodable records at the end of the WAL.
-fn fill(memtable: &Memtable, replay: &mut Replay, limit: u64) -> Result<Option<u64>, RecoveryError> {
+#[derive(Debug, PartialEq)]
+struct Filled {
+    is_last: bool,
+    undecodable: u64,
+}
+
+/// Reads records into `memtable` until it holds `limit` bytes or the WAL ends.
+fn fill(memtable: &Memtable, replay: &mut Replay, limit: u64) -> Result<Filled, RecoveryError> {
     let mut undecodable = 0;
     while memtable.bytes() < limit {
-        let Some(record) = replay.next_record().map_err(RecoveryError::Wal)? else { return Ok(Some(undecodable)) };
+        let Some(record) = replay.next_record().map_err(RecoveryError::Wal)? else { return Ok(Filled { is_last: true, undecodable }) };
         if let Ok(Some(opened)) = skald_proto::opened_of(&record.body) {
             memtable.set_opened_at(opened);
         }
@@ -153,5 +160,25 @@ fn fill(memtable: &Memtable, replay: &mut Replay, limit: u64) -> Result<Option<u
             }
         }
     }
-    Ok(None)
+    Ok(Filled { is_last: false, undecodable })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use skald_model::TenantId;
+    use skald_testkit::{SimDisk, labels, rows};
+
+    #[test]
+    fn an_undecodable_record_counts_in_a_part_that_fills_up() {
+        let disk = SimDisk::new();
+        let config = || WalConfig { segment_size: 1 << 20, record_size_max: 1 << 20 };
+        let open = || Wal::open(disk.clone(), "wal".as_ref(), DiskId(1), config()).expect("the disk works");
+        let good = skald_proto::encode_frame(&TenantId::parse("t").expect("valid"), &[(labels(&[("a", "b")]), &rows(&[(1, "line")]))]);
+        open().0.begin_generation().and_then(|mut writer| writer.append(&[vec![0xff; 9], good])).expect("the disk works");
+        let (_wal, found) = open();
+        let memtable = Memtable::recovered(GenerationPart { generation: found[0].generation(), part: 0 }, Duration::ZERO);
+        let filled = fill(&memtable, &mut found[0].replay(), memtable.bytes() + 1).expect("the disk works");
+        assert_eq!(filled, Filled { is_last: false, undecodable: 1 });
+    }
 }
