@@ -103,9 +103,7 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     let start = now_ns() / 1_000_000_000 - 3600;
     let delete = format!("/loki/api/v1/delete?query=%7Bjob%3D%22chaos%22%7D%20%7C%3D%20%22b%22&start={start}");
     assert_eq!(cluster.queriers[0].post(&delete, &[], b"").status, 204);
-    // From this moment on no querier shows it.
-    let others = found(cluster.queriers[1].address()).unwrap().0;
-    assert!(!others.contains(&"b".to_owned()), "{others:?}");
+    until("the other querier hides it", || found(cluster.queriers[1].address()).filter(|(lines, _)| !lines.contains(&"b".to_owned())));
     for (wrong, why) in
         [("?forget=nobody", "no member 'nobody'"), ("?copies=0", "not 0"), ("", "is needed"), ("?forget=a&copies=1", "is needed")]
     {

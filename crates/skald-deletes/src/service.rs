@@ -201,7 +201,7 @@ impl Deletes {
         in_force
     }
 
-    /// Accepts a request and returns its id. It is active everywhere when this returns.
+    /// Accepts a request and returns its id. When this returns, it is active here and announced to the other processes.
     ///
     /// # Errors
     /// See [`DeletesError`]. The request may still take effect, now or later.
@@ -322,11 +322,14 @@ impl Deletes {
     async fn change(&self, change: impl Fn(&mut Book) -> Result<(), DeletesError>) -> Result<(), DeletesError> {
         let _turn = self.0.turn.lock().await;
         let (store, random) = (self.0.store.as_ref(), self.0.seams.random.as_ref());
-        for _ in 0..ATTEMPTS_MAX {
+        for attempt in 0..ATTEMPTS_MAX {
             let newest = Book::newest(store).await?;
             let mut done = Ok(());
             let next = newest.followed_by(random, |book| done = change(book));
-            done?;
+            // It was there at the first attempt, which may have removed it after all.
+            if attempt == 0 || !matches!(done, Err(DeletesError::NotFound | DeletesError::NoSuchHold)) {
+                done?;
+            }
             if next.publish(store).await? {
                 let number = next.number;
                 self.take(next);

@@ -164,6 +164,10 @@ pub fn tenant(name: &str) -> TenantId {
 }
 
 impl Node {
+    pub fn seams(&self) -> &Seams {
+        &self.site.seams
+    }
+
     /// Pushes entries of one stream.
     ///
     /// # Errors

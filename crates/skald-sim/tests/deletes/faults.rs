@@ -81,3 +81,23 @@ fn a_hold_or_a_cancellation_stops_a_rewrite_that_has_begun() {
         assert!(server.stored().starts_with("a1 a2 b3"));
     }
 }
+
+#[test]
+fn a_cancellation_succeeds_whenever_another_writer_overtakes_it() {
+    for step in 0.. {
+        let mut world = world(1);
+        let bucket = add_bucket(&mut world);
+        let (server, id) = due(world);
+        let other = skald_deletes::Deletes::new(bucket.clone(), server.node.seams().clone(), Arc::new(skald_deletes::NoOtherProcess));
+        let (deletes, owner) = (server.node.deletes(), tenant(OWNER));
+        bucket.inject(Fault::Hang.once().after(step));
+        let mut cancel = Box::pin(deletes.cancel(&owner, &id, HOUR, true));
+        if server.run(async { futures::poll!(&mut cancel) }).is_ready() {
+            return assert!(step > 3, "it lists, reads, puts and lists");
+        }
+        server.run(other.hold(&owner, skald_model::TimeRange::ALL, "audit")).expect("the bucket works");
+        bucket.release();
+        server.run(cancel).expect("the request was there");
+        assert_eq!(deletes.known().requests(&owner).count(), 0);
+    }
+}
