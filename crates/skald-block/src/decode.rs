@@ -40,12 +40,7 @@ impl Decoder {
             if times[run.first_row as usize] != 0 {
                 return Err(extent.malformed("times do not begin where the directory says"));
             }
-            let mut at = run.min_time.0;
-            for time in &mut times[run.row_range()] {
-                at = at.wrapping_add((*time as u64).wrapping_mul(unit) as i64);
-                *time = at;
-            }
-            if at != run.max_time.0 {
+            if add_up(&mut times[run.row_range()], run.min_time.0, unit as i64) != run.max_time.0 {
                 return Err(extent.malformed("times do not end where the directory says"));
             }
         }
@@ -138,4 +133,14 @@ fn part_of<'a>(block: &BlockEntry, extent: &Extent, stored: &'a [u8]) -> &'a [u8
     let start = (extent.offset - block.range().start) as usize;
     let rest = stored.get(start..).unwrap_or_default();
     &rest[..rest.len().min(extent.stored_len as usize)]
+}
+
+/// Turns steps of `unit` into the times that they reach from `at`. Returns the last.
+#[inline(never)]
+fn add_up(steps: &mut [i64], mut at: i64, unit: i64) -> i64 {
+    for step in steps {
+        at = at.wrapping_add(step.wrapping_mul(unit));
+        *step = at;
+    }
+    at
 }

@@ -18,6 +18,12 @@ impl RowDigest {
     pub fn plus(self, other: RowDigest) -> RowDigest {
         RowDigest { count: self.count + other.count, sum: self.sum.wrapping_add(other.sum) }
     }
+
+    /// The digest of this set without its subset `part`.
+    #[must_use]
+    pub fn minus(self, part: RowDigest) -> RowDigest {
+        RowDigest { count: self.count.wrapping_sub(part.count), sum: self.sum.wrapping_sub(part.sum) }
+    }
 }
 
 /// Digests entries of one tenant. The tenant is the key, so that equal lines of two tenants have different hashes.
@@ -43,7 +49,7 @@ impl RowHasher {
     }
 
     /// The hash of each of these entries.
-    pub(crate) fn hashes(&self, labels: &Labels, rows: &Rows, range: Range<usize>) -> impl Iterator<Item = u128> {
+    pub fn hashes(&self, labels: &Labels, rows: &Rows, range: Range<usize>) -> impl Iterator<Item = u128> {
         let (metadata, fingerprint) = (metadata_hashes(rows, range.clone()), labels.fingerprint().0);
         range.enumerate().map(move |(i, row)| {
             let mut entry = [0; 40];

@@ -177,6 +177,8 @@ impl Packer {
             return Err(EncodeError::ObjectTooLarge { what });
         }
         let compressed = self.compress(raw).map_err(|source| EncodeError::Compress { what, source })?;
+        // Every query reads timestamps, and unpacking them is several times faster than decompressing them.
+        let compressed = compressed.filter(|stored| !matches!(part, Part::Timestamps { .. }) || 2 * stored.len() <= raw.len());
         let (codec, stored) = compressed.map_or((Codec::Stored, raw), |stored| (Codec::Zstd, stored));
         let offset = out.len() as u64;
         out.extend_from_slice(stored);
@@ -188,7 +190,7 @@ impl Packer {
 pub(crate) struct Unpacker {
     /// Made when first needed: that takes longer than decoding a small block that is not compressed.
     decompressor: Option<Decompressor<'static>>,
-    /// For parts of which only the start is wanted; it keeps a window.
+    /// A streaming context, with a window, for decompressing only a prefix.
     stream: Option<DCtx<'static>>,
 }
 

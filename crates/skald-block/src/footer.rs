@@ -29,6 +29,9 @@ pub struct Footer {
     pub blocks: Vec<BlockEntry>,
     /// The filters. If their description is corrupt, the rest of the object is still usable.
     pub filters: Result<FilterIndex, FormatError>,
+    /// The first and last stream of each block, side by side for searching.
+    stream_spans: Vec<(u32, u32)>,
+    heap_bytes: usize,
 }
 
 /// Identifies a run within an object.
@@ -65,7 +68,10 @@ impl Footer {
         let filters = filters.and_then(|raw| parse_filters(trailer, &raw, body_end..filters_end, blocks.len()));
         let stream_count = blocks.last().and_then(|block| block.runs.last()).map_or(0, |run| run.stream + 1);
         let info::Extras { opened, digests, deletes } = extras;
-        Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters })
+        let stream = |run: Option<&Run>| run.map_or(0, |run| run.stream);
+        let stream_spans = blocks.iter().map(|block| (stream(block.runs.first()), stream(block.runs.last()))).collect();
+        let heap_bytes = blocks.iter().map(block_bytes).sum::<usize>() + info.replaces.iter().map(|name| name.len() + 24).sum::<usize>();
+        Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters, stream_spans, heap_bytes })
     }
 
     /// Parses the stream table from the bytes of [`Footer::streams`]. Not needed if the stream numbers are already known.
@@ -89,12 +95,12 @@ impl Footer {
         WindowDigests::parse(extent.reader(&extent.open(stored, &mut Unpacker::new())?), self.stream_count)
     }
 
-    /// The runs of a stream, in time order; none when there is no such stream. Cost: two binary searches among the blocks.
+    /// The runs of a stream, in time order; none when there is no such stream. Cost: a binary search among the blocks.
     pub fn runs_of(&self, stream: u32) -> impl ExactSizeIterator<Item = (RunRef, &Run)> {
         // Streams are sorted and consecutive, so a stream's runs are in adjacent blocks.
-        let first = self.blocks.partition_point(|block| block.runs.last().is_some_and(|run| run.stream < stream));
-        let end = self.blocks.partition_point(|block| block.runs.first().is_some_and(|run| run.stream <= stream));
-        self.blocks[first..end.max(first)].iter().map(move |block| {
+        let first = self.stream_spans.partition_point(|(_, last)| *last < stream);
+        let count = self.stream_spans[first..].iter().take_while(|(first, _)| *first <= stream).count();
+        self.blocks[first..first + count].iter().map(move |block| {
             let place = block.place_of(stream).expect("its streams reach from before the stream to behind it");
             (RunRef { block: block.number, run: place as u32 }, &block.runs[place])
         })
@@ -107,16 +113,16 @@ impl Footer {
 
     /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
-        let of_block = |block: &BlockEntry| {
-            size_of::<BlockEntry>()
-                + block.runs.capacity() * size_of::<Run>()
-                + block.frames.capacity() * size_of::<crate::FrameEntry>()
-                + block.columns.capacity() * size_of::<crate::ColumnEntry>()
-                + block.ranges.as_ref().map_or(0, crate::FieldRanges::heap_bytes)
-        };
-        let replaces: usize = self.info.replaces.iter().map(|name| name.len() + 24).sum();
-        self.blocks.iter().map(of_block).sum::<usize>() + replaces
+        self.heap_bytes
     }
+}
+
+fn block_bytes(block: &BlockEntry) -> usize {
+    size_of::<(BlockEntry, u32, u32)>()
+        + block.runs.capacity() * size_of::<Run>()
+        + block.frames.capacity() * size_of::<crate::FrameEntry>()
+        + block.columns.capacity() * size_of::<crate::ColumnEntry>()
+        + block.ranges.as_ref().map_or(0, crate::FieldRanges::heap_bytes)
 }
 
 /// Raw bytes of a section, from the bytes of the whole footer.

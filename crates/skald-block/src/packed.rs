@@ -60,17 +60,29 @@ pub(crate) fn unpack(reader: &mut Reader<'_>, count: usize, mut each: impl FnMut
     reader.take(PADDING).map(|_| ())
 }
 
-/// Fixed-size buffers let the loads skip bounds checks.
-#[inline]
+/// Common widths get their own code, in which all offsets and shifts are constants.
 fn unpack_group(bytes: &[u8; 8 * GROUP + PADDING], min: u64, width: usize, group: &mut [u64; GROUP]) {
+    macro_rules! by_width {
+        ($($known:literal)*) => {
+            match width {
+                $($known => unpack_at_width(bytes, min, $known, group),)*
+                _ => unpack_at_width(bytes, min, width, group),
+            }
+        };
+    }
+    by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32);
+}
+
+/// With buffers of a known size, no load needs a bounds check.
+#[inline(always)]
+fn unpack_at_width(bytes: &[u8; 8 * GROUP + PADDING], min: u64, width: usize, group: &mut [u64; GROUP]) {
     let mask = 1u64.checked_shl(width as u32).map_or(u64::MAX, |beyond| beyond - 1);
-    // Every eighth number begins at the same bit of its byte.
-    for first in 0..8 {
-        let (byte, shift) = (first * width / 8, first * width % 8);
-        for eighth in 0..GROUP / 8 {
-            let at = (byte + eighth * width) % (8 * GROUP);
+    // Eight numbers take exactly `width` bytes.
+    for eighth in 0..GROUP / 8 {
+        for number in 0..8 {
+            let at = (eighth * width + number * width / 8) % (8 * GROUP);
             let word = u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
-            group[first + 8 * eighth] = min.wrapping_add(word >> shift & mask);
+            group[8 * eighth + number] = min.wrapping_add(word >> (number * width % 8) & mask);
         }
     }
 }

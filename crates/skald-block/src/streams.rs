@@ -5,6 +5,10 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// Tables of up to this many streams, and bytes of label sets, keep the sets ready. Larger ones build them on demand.
+const READY_STREAMS_MAX: usize = 4096;
+const READY_BYTES_MAX: usize = 1 << 20;
+
 /// An object's streams, numbered in label order, with postings for each label.
 ///
 /// Each `name=value` pair is kept once; a stream is a list of pair numbers, and a pair has a list of stream numbers.
@@ -17,6 +21,9 @@ pub struct StreamTable {
     pairs: Vec<(Range<u32>, u32)>,
     streams: Lists,
     postings: Lists,
+    /// The labels of each stream; empty in a large table.
+    ready: Vec<Labels>,
+    ready_bytes: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,6 +108,8 @@ impl StreamTable {
             pairs: Vec::new(),
             streams: Lists::default(),
             postings: Lists::default(),
+            ready: Vec::new(),
+            ready_bytes: 0,
         };
         for _ in 0..reader.count()? {
             table.parse_name(&mut reader)?;
@@ -116,7 +125,19 @@ impl StreamTable {
         let streams = &table.streams;
         let found = (0..streams.len()).flat_map(|stream| streams.get(stream).iter().map(move |pair| (*pair, stream as u32)));
         table.postings = Lists::group(table.pairs.len(), found);
+        if table.len() <= READY_STREAMS_MAX {
+            table.prepare_labels();
+        }
         Ok(table)
+    }
+
+    fn prepare_labels(&mut self) {
+        let streams = 0..self.len() as u32;
+        let bytes_of = |stream| 80 + self.pairs(stream).map(|(name, value)| name.len() + value.len() + 8).sum::<usize>();
+        let bytes = streams.clone().map(bytes_of).sum();
+        if bytes <= READY_BYTES_MAX {
+            (self.ready, self.ready_bytes) = (streams.map(|stream| self.labels(stream)).collect(), bytes);
+        }
     }
 
     fn parse_name(&mut self, reader: &mut Reader<'_>) -> Result<(), FormatError> {
@@ -187,6 +208,9 @@ impl StreamTable {
 
     /// Labels of a stream. Panics when there is no such stream.
     pub fn labels(&self, stream: u32) -> Labels {
+        if let Some(labels) = self.ready.get(stream as usize) {
+            return labels.clone();
+        }
         let pairs = self.pairs(stream).filter(|(_, value)| !value.is_empty());
         Labels::from_sorted(pairs).expect("their bytes are in a section of less than 4 GiB")
     }
@@ -237,7 +261,12 @@ impl StreamTable {
     /// Bytes of memory held.
     pub fn heap_bytes(&self) -> usize {
         let lists = |lists: &Lists| 4 * (lists.ends.capacity() + lists.items.capacity());
-        self.text.capacity() + 16 * self.names.capacity() + 12 * self.pairs.capacity() + lists(&self.streams) + lists(&self.postings)
+        self.text.capacity()
+            + 16 * self.names.capacity()
+            + 12 * self.pairs.capacity()
+            + lists(&self.streams)
+            + lists(&self.postings)
+            + self.ready_bytes
     }
 }
 

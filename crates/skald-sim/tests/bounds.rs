@@ -242,8 +242,8 @@ fn nothing_goes_on_once_the_client_has_left() {
             assert!(ran <= 64, "{text}: queued jobs end without handing over others than those that were queued");
             assert_eq!(node.querier.memory_held(), 0, "{text} after {steps} jobs");
             if done {
-                // A selector without streams is answered after its first job.
-                assert!(steps > usize::from(!text.contains("none")), "{text}");
+                // A selector without streams needs no job.
+                assert!(steps > 1 || text.contains("none"), "{text}");
                 break;
             }
             steps += 1 + steps / 4;

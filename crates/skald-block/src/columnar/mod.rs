@@ -12,6 +12,7 @@ mod dictionary;
 mod encode;
 mod frame;
 mod ids;
+mod literals;
 mod numbers;
 mod pattern;
 mod piece;

@@ -78,16 +78,7 @@ impl ColumnarFrame<'_> {
         let mut combinations = 0;
         let keys: Vec<Key<'_>> = (0..view.list.len()).map(|shape| self.key(view, shape, &codes, &mut combinations)).collect();
         let mut ids = combinations_of(&self.rows, &keys);
-        let (mut known, mut firsts) = (vec![u32::MAX; combinations], Vec::new());
-        for (row, id) in rows.clone().zip(&mut ids[rows.clone()]) {
-            let own = &mut { u32::MAX };
-            let line = known.get_mut(*id as usize).unwrap_or(own);
-            if *line == u32::MAX {
-                *line = firsts.len() as u32;
-                firsts.push(row as u32);
-            }
-            *id = *line;
-        }
+        let mut firsts = number_lines(&mut ids[rows.clone()], rows.start as u32, combinations);
         ids[..rows.start].fill(0);
         ids[rows.end..].fill(0);
         if firsts.len() > ids.len() / 2 {
@@ -116,6 +107,7 @@ impl ColumnarFrame<'_> {
 }
 
 /// Each row's combination number, or at least [`COMBINATIONS_MAX`] if it has none.
+#[inline(never)]
 fn combinations_of(rows: &[u16], keys: &[Key<'_>]) -> Vec<u32> {
     let add = |sum: u32, digit: &Digit<'_>, id: u16| sum.saturating_add((digit.codes[usize::from(id)] * digit.weight) as u32);
     if let [Key { first, digits }] = keys
@@ -123,7 +115,14 @@ fn combinations_of(rows: &[u16], keys: &[Key<'_>]) -> Vec<u32> {
     {
         // Each column has one value for each row.
         let mut sums = vec![*first as u32; rows.len()];
-        digits.iter().for_each(|digit| sums.iter_mut().zip(digit.ids).for_each(|(sum, id)| *sum = add(*sum, digit, *id)));
+        for digit in digits {
+            if digit.weight == 1 && !digit.codes.contains(&COMBINATIONS_MAX) {
+                // Without the lookup this vectorises.
+                sums.iter_mut().zip(digit.ids).for_each(|(sum, id)| *sum = sum.saturating_add(u32::from(*id)));
+            } else {
+                sums.iter_mut().zip(digit.ids).for_each(|(sum, id)| *sum = add(*sum, digit, *id));
+            }
+        }
         return sums;
     }
     let mut next = [0; COLUMNS_MAX];
@@ -148,6 +147,23 @@ struct Digit<'k> {
     codes: &'k [usize],
     /// 0 for an omitted slot, which only advances its column.
     weight: usize,
+}
+
+/// Replaces the combination of each row by the number of its line. Returns the first row of each line.
+#[inline(never)]
+fn number_lines(ids: &mut [u32], first_row: u32, combinations: usize) -> Vec<u32> {
+    let (mut known, mut firsts) = (vec![u32::MAX; combinations], Vec::with_capacity(ids.len()));
+    for (id, row) in ids.iter_mut().zip(first_row..) {
+        match known.get_mut(*id as usize) {
+            Some(line) if *line != u32::MAX => *id = *line,
+            new => {
+                *id = firsts.len() as u32;
+                new.into_iter().for_each(|line| *line = *id);
+                firsts.push(row);
+            }
+        }
+    }
+    firsts
 }
 
 struct Reduced {

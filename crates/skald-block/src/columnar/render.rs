@@ -30,6 +30,9 @@ impl ColumnarFrame<'_> {
     /// # Errors
     /// If the frame is corrupt.
     pub fn lines(&mut self, rows: &[u32]) -> Result<Text, FormatError> {
+        if rows.is_empty() {
+            return Ok(Text::default());
+        }
         let text = self.render(&self.shapes.clone(), rows)?;
         if rows.len() == self.rows.len() && text.bytes.len() != self.extent.raw_len as usize {
             return Err(self.extent.malformed("lines are shorter than the directory says"));

@@ -2,16 +2,26 @@
 //!
 //! A bit-parallel automaton (shift-and) runs over each shape. At a slot it goes on with every word of the column at once, and a hole matches any
 //! digit of its kind. A row is a candidate if a match can end in the static text of its shape, or in one of its words.
+//! The match is certain if all of it lies in that text or word.
 
 use super::{COLUMNS_MAX, ColumnarFrame, DECIMAL, LOWER_HEX, UPPER_HEX};
 use crate::{FilterQuery, FormatError};
+use memchr::memmem::Finder;
 use rustc_hash::FxHashMap;
 
 /// Beyond this many literals, assembling all lines is faster than searching.
-const LITERALS_MAX: usize = 8;
+pub(super) const LITERALS_MAX: usize = 8;
 
 /// A flag per row; `None` means that all are candidates.
 type Candidates = Option<Vec<bool>>;
+
+/// Whether a row contains a literal.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Match {
+    No,
+    Maybe,
+    Certain,
+}
 
 impl ColumnarFrame<'_> {
     /// Flags the rows that may match `query`; `None` if all may. Metadata conditions count as true.
@@ -48,13 +58,14 @@ impl ColumnarFrame<'_> {
             }
             FilterQuery::Contains { literal, ignore_case } if *left > 0 && !literal.is_empty() => {
                 *left -= 1;
-                self.search_literal(literal, *ignore_case)
+                Ok(self.search_literal(literal, *ignore_case)?.map(|rows| rows.into_iter().map(|row| row != Match::No).collect()))
             }
             FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => Ok(None),
         }
     }
 
-    fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Candidates, FormatError> {
+    /// The result for each row; `None` if shapes and words cannot tell.
+    pub(super) fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Option<Vec<Match>>, FormatError> {
         (0..self.columns.len()).try_for_each(|column| self.load_words(column))?;
         // The Kelvin sign and the long s case-fold to ASCII letters.
         let has = |letter: &str| memchr::memmem::find(&self.texts, letter.as_bytes()).is_some();
@@ -62,9 +73,9 @@ impl ColumnarFrame<'_> {
             return Ok(None);
         }
         let mut search = Search::new(self, Automaton::new(literal, ignore_case));
-        let in_shapes: Vec<bool> = (0..self.shapes.list.len()).map(|shape| search.ends_in_shape(shape)).collect();
+        let in_shapes: Vec<Match> = (0..self.shapes.list.len()).map(|shape| search.ends_in_shape(shape)).collect();
         let in_words = search.in_words;
-        let mut found: Vec<bool> = self.rows.iter().map(|shape| in_shapes[usize::from(*shape)]).collect();
+        let mut found: Vec<Match> = self.rows.iter().map(|shape| in_shapes[usize::from(*shape)]).collect();
         if in_words.iter().any(|words| !words.is_empty()) {
             self.mark_rows(&in_words, &mut found)?;
         }
@@ -72,7 +83,7 @@ impl ColumnarFrame<'_> {
     }
 
     /// Marks the rows that have one of these words.
-    fn mark_rows(&mut self, in_words: &[Vec<bool>], found: &mut [bool]) -> Result<(), FormatError> {
+    fn mark_rows(&mut self, in_words: &[Vec<Match>], found: &mut [Match]) -> Result<(), FormatError> {
         let has_some = |column: &usize| !in_words[*column].is_empty();
         (0..in_words.len()).filter(has_some).try_for_each(|column| self.load(column))?;
         let columns = |shape| self.shapes.slots_of(shape).iter().map(|slot| usize::from(slot.column)).filter(has_some).collect();
@@ -80,7 +91,7 @@ impl ColumnarFrame<'_> {
         let mut next = [0; COLUMNS_MAX];
         for (shape, found) in self.rows.iter().zip(found) {
             for column in by_shape[usize::from(*shape)].iter().copied() {
-                *found |= in_words[column][usize::from(self.columns[column].ids[next[column]])];
+                *found = in_words[column][usize::from(self.columns[column].ids[next[column]])].max(*found);
                 next[column] += 1;
             }
         }
@@ -103,10 +114,14 @@ struct Automaton {
     /// For each byte, a mask of the positions in the literal that it matches.
     places: [u64; 256],
     last: u64,
+    /// The whole literal, in lower case if case is ignored.
+    whole: Finder<'static>,
+    ignore_case: bool,
 }
 
 impl Automaton {
     fn new(literal: &[u8], ignore_case: bool) -> Self {
+        let whole = Finder::new(&if ignore_case { literal.to_ascii_lowercase() } else { literal.to_vec() }).into_owned();
         // A match of `"level":"error"` would end in the shape of all rows. Without its last quote it ends in the word of a few.
         let literal = &literal[..literal.len().min(64)];
         let literal = literal.iter().rposition(u8::is_ascii_alphanumeric).map_or(literal, |last| &literal[..=last]);
@@ -118,7 +133,14 @@ impl Automaton {
         for (hole, letters) in [(DECIMAL, ""), (LOWER_HEX, "abcdef"), (UPPER_HEX, "ABCDEF")] {
             places[usize::from(hole)] = (b'0'..=b'9').chain(letters.bytes()).fold(0, |all, digit| all | places[usize::from(digit)]);
         }
-        Automaton { places, last: 1 << (literal.len() - 1) }
+        Automaton { places, last: 1 << (literal.len() - 1), whole, ignore_case }
+    }
+
+    /// Checks a text in which a match can end for the whole literal.
+    #[inline(never)]
+    fn confirm(&self, text: &[u8]) -> Match {
+        let found = if self.ignore_case { self.whole.find(&text.to_ascii_lowercase()) } else { self.whole.find(text) };
+        if found.is_some() { Match::Certain } else { Match::Maybe }
     }
 
     /// Returns the state after `text` and whether a match ends in it.
@@ -151,7 +173,7 @@ struct Search<'f, 'a> {
     frame: &'f ColumnarFrame<'a>,
     automaton: Automaton,
     /// For each column and word, whether a match can end there. Empty for a column with no such word.
-    in_words: Vec<Vec<bool>>,
+    in_words: Vec<Vec<Match>>,
     /// For each column, the partial matches that can start in a value and continue past it.
     begun: Vec<u64>,
     /// Maps a column and one bit of the state before a value to the state after it.
@@ -172,8 +194,8 @@ impl<'f, 'a> Search<'f, 'a> {
             let (state, ends) = run(&self.automaton, &self.frame.texts[word.range()]);
             behind |= state;
             if ends {
-                self.in_words[column].resize(words.len(), false);
-                self.in_words[column][id] = true;
+                self.in_words[column].resize(words.len(), Match::No);
+                self.in_words[column][id] = self.automaton.confirm(&self.frame.texts[word.range()]);
             }
         }
         behind
@@ -192,14 +214,15 @@ impl<'f, 'a> Search<'f, 'a> {
         behind
     }
 
-    fn ends_in_shape(&mut self, shape: usize) -> bool {
+    fn ends_in_shape(&mut self, shape: usize) -> Match {
         let (ColumnarFrame { shapes, texts, .. }, mut state) = (self.frame, 0);
         for slot in shapes.slots_of(shape) {
             match self.automaton.run(state, &texts[slot.before.range()]) {
-                (_, true) => return true,
+                (_, true) => return self.automaton.confirm(&texts[shapes.list[shape].text.range()]),
                 (before, false) => state = self.over_slot(usize::from(slot.column), before),
             }
         }
-        self.automaton.run(state, &texts[shapes.list[shape].tail.range()]).1
+        let tail = &texts[shapes.list[shape].tail.range()];
+        if self.automaton.run(state, tail).1 { self.automaton.confirm(tail) } else { Match::No }
     }
 }

@@ -105,6 +105,34 @@ fn a_search_leaves_only_rows_that_can_hold_the_text() {
     assert_eq!(with_frame(&["o\u{212a}"], |mut frame| frame.candidates(&contains(b"ok", true))), Ok(None), "the Kelvin sign is a k");
 }
 
+#[test]
+fn a_reduced_line_has_the_literals_of_the_whole_one() {
+    let mut shortened = 0;
+    for seed in 0..u64::from(skald_testkit::property(64).cases) {
+        let (random, lines) = (SeededRandom::new(seed), log_lines(seed, 200));
+        let lines: Vec<String> = lines.iter().map(|line| String::from_utf8_lossy(line).into_owned()).collect();
+        let below = |end: usize| random.below(end as u64) as usize;
+        let literal = |_| lines[below(lines.len())].chars().skip(below(30)).take(1 + below(12)).collect();
+        with_frame(&lines, |mut frame| {
+            for ignore_case in [false, true].repeat(5) {
+                let literals: Vec<String> = (0..=below(3)).map(literal).collect();
+                let Some(reduced) = frame.reduce_to(&literals, ignore_case, 7..200).expect("sound") else { continue };
+                let fold = |text: &[u8]| if ignore_case { text.to_ascii_lowercase() } else { text.to_vec() };
+                let found = |line: &[u8]| -> Vec<bool> {
+                    literals.iter().map(|literal| memchr::memmem::find(&fold(line), &fold(literal.as_bytes())).is_some()).collect()
+                };
+                let starts = [&[0], &reduced.lines.ends[..]].concat();
+                for (line, id) in lines.iter().zip(reduced.ids).skip(7) {
+                    let short = &reduced.lines.bytes[starts[id as usize] as usize..starts[id as usize + 1] as usize];
+                    assert_eq!(found(short), found(line.as_bytes()), "{literals:?} in {line}");
+                    shortened += usize::from(short.contains(&END));
+                }
+            }
+        });
+    }
+    assert!(shortened > 1000, "{shortened}");
+}
+
 struct Keys(&'static str);
 
 impl FieldChoice for Keys {

@@ -2,7 +2,6 @@ use super::build::FilterShape;
 use super::{GRAM, LONG_GRAM, gram_hash, is_long_gram_byte, long_gram_hash, pair_hashes};
 use crate::FormatError;
 use bytes::Bytes;
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Maximum number of filter rows read per literal. More would barely improve selectivity.
@@ -89,12 +88,14 @@ impl FilterIndex {
 
     /// The sorted pages that [`FilterIndex::matching_blocks`] needs. Empty if the filters cannot help with this query.
     pub fn pages_needed(&self, query: &FilterQuery) -> Vec<u32> {
-        let mut pages = BTreeSet::new();
+        let mut pages = Vec::new();
         self.collect_pages(query, &mut pages);
-        pages.into_iter().collect()
+        pages.sort_unstable();
+        pages.dedup();
+        pages
     }
 
-    fn collect_pages(&self, query: &FilterQuery, pages: &mut BTreeSet<u32>) {
+    fn collect_pages(&self, query: &FilterQuery, pages: &mut Vec<u32>) {
         match query {
             FilterQuery::And(all) | FilterQuery::Or(all) => all.iter().for_each(|one| self.collect_pages(one, pages)),
             FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => {
@@ -132,9 +133,9 @@ impl FilterIndex {
         for (number, hash) in self.hashes(query).into_iter().enumerate() {
             let (page, row) = self.place(hash);
             let Some(page) = pages(page) else { continue };
-            let before = found.clone();
+            let before = is_pair.then(|| found.clone());
             found.keep(&page.0, row * blocks);
-            if is_pair {
+            if let Some(before) = before {
                 self.bring_back(&before, number, &mut found);
             }
             if found.is_empty() {
@@ -224,7 +225,11 @@ impl BlockSet {
 
     /// Its blocks, ascending.
     pub fn iter(&self) -> impl Iterator<Item = u32> {
-        (0..64 * self.words.len() as u32).filter(|block| self.contains(*block))
+        let words = self.words.iter().zip((0..).step_by(64)).filter(|(word, _)| **word != 0);
+        words.flat_map(|(word, first)| {
+            let without_lowest = |left: &u64| Some(left & (left - 1)).filter(|left| *left != 0);
+            std::iter::successors(Some(*word), without_lowest).map(move |left| first + left.trailing_zeros())
+        })
     }
 
     fn combine(&mut self, other: &BlockSet, how: impl Fn(u64, u64) -> u64) {

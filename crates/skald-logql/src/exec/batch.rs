@@ -160,10 +160,14 @@ impl Selection {
 
     /// The rows for which `keep` holds.
     pub fn filter(&self, len: usize, mut keep: impl FnMut(usize) -> bool) -> Selection {
-        Selection::Rows(match self {
-            Selection::All => (0..len as u32).filter(|row| keep(*row as usize)).collect(),
-            Selection::Rows(rows) => rows.iter().copied().filter(|row| keep(*row as usize)).collect(),
-        })
+        let (mut kept, mut count) = (vec![0; self.len(len)], 0);
+        // No branch on the result, which is unpredictable.
+        self.iter(len).for_each(|row| {
+            kept[count] = row as u32;
+            count += usize::from(keep(row));
+        });
+        kept.truncate(count);
+        Selection::Rows(kept)
     }
 }
 

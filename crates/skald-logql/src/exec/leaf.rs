@@ -1,4 +1,5 @@
 use super::batch::{Batch, Selection, Stats};
+use super::bounds::Account;
 use super::error::EvalError;
 use super::format::Origin;
 use super::label_set::LabelSet;
@@ -7,9 +8,9 @@ use super::profile::{Profile, ProfileClock};
 use super::row::{EXTRACTED, names_error};
 use super::samples::{SampleFold, Samples};
 use super::selector::Selector;
-use super::series_key::SeriesKey;
+use super::series_key::{SeriesKey, replace_value};
 use super::series_table::SeriesTable;
-use super::stencil::Stencils;
+use super::stencil::{Change, Stencils};
 use super::steps::{Differences, Span, SpanCursor, Windows};
 use super::top::contenders;
 use super::unwrap::Unwrapper;
@@ -92,6 +93,19 @@ pub struct RunCounts {
     pub max: Timestamp,
     /// The number of rows whose `detected_level` is exactly the name of each [`Level`], indexed by level.
     pub levels: [u64; 8],
+}
+
+impl RunCounts {
+    /// The counts of both runs together.
+    pub fn plus(self, other: RunCounts) -> RunCounts {
+        RunCounts {
+            rows: self.rows + other.rows,
+            line_bytes: self.line_bytes + other.line_bytes,
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
+            levels: std::array::from_fn(|level| self.levels[level] + other.levels[level]),
+        }
+    }
 }
 
 /// What a leaf has counted so far. States over different rows merge exactly.
@@ -225,12 +239,16 @@ impl LeafState {
             }
             return Ok(batch.len() as u64);
         }
-        let mut cursor = SpanCursor::new(&windows);
-        for row in selected.iter(batch.len()) {
-            let span = cursor.span(batch.timestamps[row]);
+        let mut rows = selected.iter(batch.len()).peekable();
+        while let Some(from) = rows.peek().map(|row| batch.timestamps[*row]) {
+            let (span, mut count, mut bytes) = (windows.span(from), 0, 0);
+            while let Some(row) = rows.next_if(|row| (from..=span.until).contains(&batch.timestamps[*row])) {
+                count += 1;
+                bytes += batch.lines.map_or(0, |lines| lines.line_len(row)) as u64;
+            }
             if !span.is_empty() {
                 let series = known(&mut series, || self.current_series())?;
-                self.add(series, span, 1, batch.lines.map_or(0, |lines| lines.line_len(row)) as u64);
+                self.add(series, span, count, bytes);
             }
         }
         Ok(selected.len(batch.len()) as u64)
@@ -293,6 +311,7 @@ impl LeafState {
     }
 
     /// Runs the steps from `first` on over each row.
+    #[inline(never)]
     fn count_rows(&mut self, batch: &Batch<'_>, selected: &Selection, first: usize) -> Result<u64, EvalError> {
         let leaf = Arc::clone(&self.leaf);
         let columns = leaf.pipeline.columns(batch.columns);
@@ -304,10 +323,9 @@ impl LeafState {
         let is_by_line = columns.is_empty() && leaf.pipeline.ignores_timestamps() && self.scratch.profile.is_none();
         let shared = batch.reduced.filter(|_| is_by_line);
         let mut fates = vec![Fate::Unknown; shared.map_or(0, |reduced| reduced.distinct.ends.len())];
-        let mut stencils =
-            shared.and(leaf.unwrap.as_ref()).and_then(|unwrap| Stencils::new(&leaf.pipeline, unwrap, &leaf.key, batch.labels));
-        let mut rows = selected.iter(batch.len());
-        while let Some(row) = rows.find(|row| !shared.is_some_and(|reduced| matches!(fates[reduced.ids[*row] as usize], Fate::Dropped))) {
+        let mut stencils = shared.and_then(|_| Stencils::new(&leaf, batch.labels));
+        let mut next = 0;
+        while let Some(row) = next_row(selected, batch.len(), &mut next, shared.map(|reduced| (reduced.ids, &fates[..]))) {
             let span = cursor.span(batch.timestamps[row]);
             if span.is_empty() {
                 continue;
@@ -316,14 +334,17 @@ impl LeafState {
             let fate = shared.map_or(own, |reduced| &mut fates[reduced.ids[row] as usize]);
             if matches!(fate, Fate::Unknown | Fate::Failed) {
                 let line = batch.line(row);
-                if let Some((series, value)) = stencils.as_ref().and_then(|stencils| stencils.find(line)) {
-                    *fate = Fate::Counted { series, value };
+                if let Some((series, change)) = stencils.as_ref().and_then(|stencils| stencils.find(line)) {
+                    *fate = match change {
+                        Change::Sample(value) => Fate::Counted { series, value },
+                        Change::Group { position, value } => Fate::Counted { series: self.sibling(series, position, value)?, value: 0.0 },
+                    };
                 } else {
                     self.scratch.row.begin_next();
                     self.scratch.row.add_row_metadata(batch, &columns, row);
                     *fate = self.fate(&leaf, first, Origin { line, timestamp: batch.timestamps[row] }, &mut stream_series)?;
                     if let (Some(stencils), Fate::Counted { series, .. }) = (&mut stencils, *fate) {
-                        stencils.learn(line, series, |name| self.scratch.row.get(name));
+                        stencils.learn(line, series, &self.scratch.row);
                     }
                 }
             }
@@ -375,6 +396,15 @@ impl LeafState {
         series
     }
 
+    /// The series that differs from `series` only in the label at `position`.
+    fn sibling(&mut self, series: usize, position: usize, value: &[u8]) -> Result<usize, EvalError> {
+        let mut key = std::mem::take(&mut self.key);
+        replace_value(self.series.key(series), position, value, &mut key);
+        let series = self.series_of(&key);
+        self.key = key;
+        series
+    }
+
     pub(super) fn series_of(&mut self, key: &[u8]) -> Result<usize, EvalError> {
         let hash = match self.series.find(key) {
             Ok(series) => return Ok(series),
@@ -384,14 +414,17 @@ impl LeafState {
         if number >= self.leaf.series_max {
             return Err(EvalError::TooManySeries { max: self.leaf.series_max });
         }
-        self.series.insert(hash, key);
         match self.leaf.value {
             LeafValue::Folded(_) => self.samples.push(Samples::default()),
             value => {
                 self.rows.push(Differences::new(steps));
-                self.bytes.extend(value.counts_bytes().then(|| Differences::new(steps)));
+                if value.counts_bytes() {
+                    self.bytes.push(Differences::new(steps));
+                }
             }
         }
+        // Last, so that nothing waits for its cache miss.
+        self.series.insert(hash, key);
         Ok(number)
     }
 
@@ -424,11 +457,11 @@ impl LeafState {
         run: &RunCounts,
         metadata: impl IntoIterator<Item = &'a str>,
     ) -> Result<bool, EvalError> {
-        let leaf = Arc::clone(&self.leaf);
         let span = self.windows.span(run.min.0);
-        if !leaf.counts_runs || run.max.0 > span.until {
+        if !self.leaf.counts_runs || run.max.0 > span.until {
             return Ok(false);
         }
+        let leaf = Arc::clone(&self.leaf);
         let Some(by_level) = by_level(leaf.needs(), labels, metadata) else { return Ok(false) };
         if span.is_empty() || run.rows == 0 {
             return Ok(true);
@@ -478,6 +511,7 @@ impl LeafState {
             (self.rows, self.bytes, self.samples) = (other.rows, other.bytes, other.samples);
             return Ok(());
         }
+        self.series.reserve(other.series.len());
         let mut rows = other.rows.into_iter();
         let mut bytes = other.bytes.into_iter();
         let mut samples = other.samples.into_iter();
@@ -527,22 +561,27 @@ impl LeafState {
     ///
     /// # Errors
     /// [`EvalError::Pipeline`] when an entry carried an error.
-    pub(crate) fn into_series(mut self, top: Option<Top>) -> Result<Vec<Counted>, EvalError> {
+    pub(crate) fn into_series(mut self, top: Option<Top>, account: &Account<'_>) -> Result<Vec<Counted>, EvalError> {
         let chosen = top.and_then(|top| self.contenders(top));
         if let Some(failed) = self.failed {
             return Err(EvalError::Pipeline { error: failed.error, series: failed.series });
         }
-        let mut series = Vec::with_capacity(chosen.as_ref().map_or(self.series.len(), Vec::len));
+        let count = chosen.as_ref().map_or(self.series.len(), Vec::len);
+        let mut held = count * size_of::<Counted>();
+        account.check(held)?;
+        let mut series = Vec::with_capacity(count);
         let take = |counts: &mut [Differences], number| counts.get_mut(number).map(Differences::take);
         let mut add = |number| {
             let labels = self.leaf.key.labels(self.series.key(number));
             let rows = take(&mut self.rows, number).unwrap_or(Differences::One(0));
             let samples = self.samples.get_mut(number).map(std::mem::take).unwrap_or_default();
+            held += labels.heap_bytes();
             series.push(Counted { labels, rows, bytes: take(&mut self.bytes, number), samples });
+            account.check(held)
         };
         match chosen {
-            Some(chosen) => chosen.into_iter().for_each(&mut add),
-            None => (0..self.series.len()).for_each(&mut add),
+            Some(chosen) => chosen.into_iter().try_for_each(&mut add)?,
+            None => (0..self.series.len()).try_for_each(&mut add)?,
         }
         series.sort_by(|a, b| a.labels.cmp(&b.labels));
         Ok(series)
@@ -594,6 +633,21 @@ fn end_of(timestamps: &[i64], row: usize, span: Span) -> usize {
     }
     let rest = &rest[..near.min(rest.len())];
     row + rest.partition_point(|timestamp| *timestamp <= span.until)
+}
+
+/// The selected row at position `next`. With `shared` fates it may pass over rows that are known to be dropped.
+#[inline]
+fn next_row(selected: &Selection, len: usize, next: &mut usize, shared: Option<(&[u32], &[Fate])>) -> Option<usize> {
+    let row = match (selected, shared) {
+        (Selection::All, Some((ids, fates))) => {
+            *next += ids[*next..].iter().position(|id| !matches!(fates[*id as usize], Fate::Dropped))?;
+            *next
+        }
+        (Selection::All, None) => (*next < len).then_some(*next)?,
+        (Selection::Rows(rows), _) => *rows.get(*next)? as usize,
+    };
+    *next += 1;
+    Some(row)
 }
 
 fn keying<'a>(leaf: &RangeLeaf, batch: &Batch<'a>) -> Keying<'a> {

@@ -1,4 +1,4 @@
-use super::batch::{Lines, Selection};
+use super::batch::{Lines, ReducedLines, Selection};
 use super::ip::IpPattern;
 use super::pattern;
 use super::pattern_filter::LinePattern;
@@ -28,6 +28,8 @@ pub(crate) struct LineMatcher {
     tests: Vec<LineTest>,
     /// A necessary condition for any of the tests to match.
     probe: Probe,
+    /// Its operands and whether each ignores case, if all are literals.
+    literals: Option<Vec<(String, bool)>>,
 }
 
 #[derive(Debug)]
@@ -83,7 +85,25 @@ impl LineMatcher {
             }
         }
         let probe = if parts.is_empty() { Probe::ANYTHING } else { Probe::any(parts.probes.clone()) };
-        Ok(LineMatcher { negated, tests: parts.into_tests()?, probe })
+        let exact = parts.literals.iter().map(|text| (text.clone(), false));
+        let literals: Vec<_> = exact.chain(parts.folded.iter().map(|text| (text.clone(), true))).collect();
+        let literals = (literals.len() == parts.probes.len()).then_some(literals);
+        Ok(LineMatcher { negated, tests: parts.into_tests()?, probe, literals })
+    }
+
+    pub(crate) fn literals(&self) -> Option<&[(String, bool)]> {
+        self.literals.as_deref()
+    }
+
+    /// Like [`LineMatcher::filter`], but tests each distinct line once.
+    pub(crate) fn filter_reduced(&self, reduced: &ReducedLines<'_>, selection: &Selection) -> Selection {
+        let mut passes = vec![false; reduced.distinct.ends.len()];
+        self.filter(&reduced.distinct, &Selection::All).iter(passes.len()).for_each(|line| passes[line] = true);
+        match (passes.contains(&true), passes.contains(&false)) {
+            (false, _) => Selection::Rows(Vec::new()),
+            (_, false) => selection.clone(),
+            _ => selection.filter(reduced.ids.len(), |row| passes[reduced.ids[row] as usize]),
+        }
     }
 
     /// A necessary condition for a line to pass.

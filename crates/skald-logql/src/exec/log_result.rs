@@ -29,6 +29,8 @@ pub struct LogCollector {
     /// One max-heap of the first `limit` entries, or with `times`, one heap per timestamp.
     kept: BTreeMap<i64, BinaryHeap<Kept>>,
     held_bytes: usize,
+    /// The label sets of the entry that was kept last.
+    recent: [Arc<LabelSet>; 3],
     scratch: Scratch,
 }
 
@@ -46,9 +48,10 @@ struct Kept {
     rank: Rank,
     timestamp: Timestamp,
     line: Vec<u8>,
-    stream: LabelSet,
-    metadata: LabelSet,
-    parsed: LabelSet,
+    /// Shared with neighbouring entries that have the same.
+    stream: Arc<LabelSet>,
+    metadata: Arc<LabelSet>,
+    parsed: Arc<LabelSet>,
 }
 
 impl PartialEq for Kept {
@@ -72,9 +75,13 @@ impl PartialOrd for Kept {
 }
 
 impl Kept {
-    fn new(rank: Rank, entry: &Entry<'_>) -> Self {
-        let category = |category| entry.labels.to_set(Some(category));
-        let (stream, metadata, parsed) = (category(Category::Stream), category(Category::Metadata), category(Category::Parsed));
+    fn new(rank: Rank, entry: &Entry<'_>, recent: &mut [Arc<LabelSet>; 3]) -> Self {
+        for (set, category) in recent.iter_mut().zip([Category::Stream, Category::Metadata, Category::Parsed]) {
+            if !entry.labels.is_set(category, set) {
+                *set = Arc::new(entry.labels.to_set(Some(category)));
+            }
+        }
+        let [stream, metadata, parsed] = recent.clone();
         Kept { rank, timestamp: entry.timestamp, line: entry.line.to_vec(), stream, metadata, parsed }
     }
 
@@ -92,7 +99,7 @@ impl Kept {
 impl LogCollector {
     pub(crate) fn new(request: Arc<LogRequest>, times: Option<Arc<[Timestamp]>>) -> Self {
         let scratch = Scratch::for_runs(&request.pipeline, request.profile.as_ref());
-        LogCollector { request, times, kept: BTreeMap::new(), held_bytes: 0, scratch }
+        LogCollector { request, times, kept: BTreeMap::new(), held_bytes: 0, recent: Default::default(), scratch }
     }
 
     /// Takes the selected rows of a batch that are in the range and pass the stages.
@@ -152,7 +159,8 @@ impl LogCollector {
 
     fn offer(&mut self, rank: Rank, entry: &Entry<'_>) {
         if !self.has_no_place(self.part(entry.timestamp), rank) {
-            self.push(Kept::new(rank, entry));
+            let kept = Kept::new(rank, entry, &mut self.recent);
+            self.push(kept);
         }
     }
 
@@ -226,7 +234,7 @@ pub struct LogEntries {
 }
 
 /// Entries with equal labels.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogStream {
     pub labels: LabelSet,
     /// In the order of the query.
@@ -267,7 +275,7 @@ impl LogEntries {
     /// Groups entries by stream labels only. Metadata and parsed labels stay with each entry.
     pub fn categorised(&self) -> Vec<LogStream> {
         let pairs = |labels: &LabelSet| labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        self.grouped(|kept| kept.stream.clone(), |kept| (pairs(&kept.metadata), pairs(&kept.parsed)))
+        self.grouped(|kept| LabelSet::clone(&kept.stream), |kept| (pairs(&kept.metadata), pairs(&kept.parsed)))
     }
 
     fn grouped(
@@ -275,13 +283,20 @@ impl LogEntries {
         labels: impl Fn(&Kept) -> LabelSet,
         extra: impl Fn(&Kept) -> (Vec<(String, String)>, Vec<(String, String)>),
     ) -> Vec<LogStream> {
-        let mut streams: BTreeMap<String, LogStream> = BTreeMap::new();
+        let mut by_text: BTreeMap<String, usize> = BTreeMap::new();
+        // The stream of each combination of shared sets is worked out once.
+        let (mut streams, mut known) = (Vec::<LogStream>::new(), rustc_hash::FxHashMap::default());
         for kept in &self.entries {
-            let labels = labels(kept);
-            let stream = streams.entry(labels.to_string()).or_insert_with(|| LogStream { labels, entries: Vec::new() });
+            let at = *known.entry([&kept.stream, &kept.metadata, &kept.parsed].map(Arc::as_ptr)).or_insert_with(|| {
+                let labels = labels(kept);
+                *by_text.entry(labels.to_string()).or_insert_with(|| {
+                    streams.push(LogStream { labels, entries: Vec::new() });
+                    streams.len() - 1
+                })
+            });
             let (metadata, parsed) = extra(kept);
-            stream.entries.push(LogEntry { timestamp: kept.timestamp, line: kept.line.clone(), metadata, parsed });
+            streams[at].entries.push(LogEntry { timestamp: kept.timestamp, line: kept.line.clone(), metadata, parsed });
         }
-        streams.into_values().collect()
+        by_text.into_values().map(|at| std::mem::take(&mut streams[at])).collect()
     }
 }

@@ -373,18 +373,21 @@ impl Pipeline {
         );
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
-        if let (Some(lines), None) = (&batch.lines, &batch.reduced) {
-            let implied = self.parts.implied.iter().map(|implied| implied.for_batch(batch));
-            for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
-                if selection.is_empty(len) {
-                    break;
-                }
-                let Some(filter) = filter else { continue };
-                let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
-                selection = filter.filter(lines, &selection);
-                if let (Some(profile), Some((since, rows))) = (&mut *profile, before) {
-                    profile.add(self.parts.by_column + at, rows, selection.len(len), since);
-                }
+        // An implied filter may look for text that a reduced line lacks.
+        let implied = self.parts.implied.iter().filter(|_| batch.reduced.is_none()).map(|implied| implied.for_batch(batch));
+        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
+            if selection.is_empty(len) {
+                break;
+            }
+            let Some(filter) = filter else { continue };
+            let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
+            selection = match (&batch.reduced, &batch.lines) {
+                (Some(reduced), _) => filter.filter_reduced(reduced, &selection),
+                (None, Some(lines)) => filter.filter(lines, &selection),
+                (None, None) => break,
+            };
+            if let (Some(profile), Some((since, rows))) = (&mut *profile, before) {
+                profile.add(self.parts.by_column + at, rows, selection.len(len), since);
             }
         }
         (selection, done)

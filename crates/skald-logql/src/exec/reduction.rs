@@ -13,6 +13,8 @@ pub enum Reduction {
     None,
     /// Only negative line filters read lines, so a line that fails the probe may be replaced with an empty one.
     EmptyUnless(Probe),
+    /// All that matters is which of these literals a line contains.
+    Literals { literals: Vec<String>, ignore_case: bool },
     /// Only these fields of well-formed JSON and logfmt lines are read.
     Fields(FieldUse),
     /// The first label filters need only these fields. Entries that pass them need their whole lines.
@@ -22,7 +24,7 @@ pub enum Reduction {
 impl Reduction {
     pub fn fields(&self) -> Option<&FieldUse> {
         match self {
-            Reduction::None | Reduction::EmptyUnless(_) => None,
+            Reduction::None | Reduction::EmptyUnless(_) | Reduction::Literals { .. } => None,
             Reduction::Fields(fields) | Reduction::FieldsFirst(fields) => Some(fields),
         }
     }
@@ -69,9 +71,12 @@ impl FieldUse {
 
     /// Whether the value at this key path is used.
     pub fn needs(&self, keys: &[&[u8]]) -> bool {
-        let mut name = Vec::new();
+        let mut name = Vec::with_capacity(32);
         keys.iter().for_each(|key| push_path(&mut name, key));
-        self.names.contains(String::from_utf8_lossy(&name).trim_end_matches(EXTRACTED))
+        while name.ends_with(EXTRACTED.as_bytes()) {
+            name.truncate(name.len() - EXTRACTED.len());
+        }
+        self.names.contains(&*super::batch::text(&name))
             || self.paths.iter().any(|path| path.iter().map(String::as_bytes).eq(keys.iter().copied()))
     }
 

@@ -249,6 +249,13 @@ impl RowLabels {
         LabelSet::from_pairs(pairs)
     }
 
+    /// Whether the labels of a category are those of `set`, and in its order.
+    pub(crate) fn is_set(&self, category: Category, set: &LabelSet) -> bool {
+        let (mut pairs, mut is_same) = (set.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())), true);
+        self.for_each(|name, value, found| is_same = is_same && (found != category || pairs.next() == Some((name, value))));
+        is_same && pairs.next().is_none()
+    }
+
     /// Whether the entry has exactly its stream's labels.
     pub(crate) fn is_stream_only(&self) -> bool {
         self.slots.is_empty() && self.masked.is_empty() && self.error.is_none()

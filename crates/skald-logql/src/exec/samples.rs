@@ -4,7 +4,6 @@ use super::binary::mean_step;
 use super::bounds::Account;
 use super::error::EvalError;
 use super::steps::{Shift, Span, Windows};
-use std::cmp::Ordering;
 use std::ops::Range;
 
 /// How the values in a window are aggregated.
@@ -56,6 +55,8 @@ impl SampleFold {
 #[derive(Debug, Default)]
 pub(crate) struct Samples {
     segments: Vec<Segment>,
+    /// The segment that was added to last. Only a hint.
+    recent: usize,
 }
 
 #[derive(Debug, Clone)]
@@ -212,11 +213,11 @@ impl Samples {
     /// Adds a value at time `at` to the steps in `span`. Returns the memory growth in bytes. Consecutive values usually have the same span.
     pub(crate) fn add(&mut self, fold: SampleFold, span: Span, value: f64, at: i64) -> usize {
         let key = (span.first as u32, span.end as u32);
-        let place = match self.segments.last().map(|last| last.key().cmp(&key)) {
-            Some(Ordering::Equal) => Ok(self.segments.len() - 1),
-            None | Some(Ordering::Less) => Err(self.segments.len()),
-            Some(Ordering::Greater) => self.segments.binary_search_by_key(&key, Segment::key),
+        let place = match self.segments.get(self.recent) {
+            Some(recent) if recent.key() == key => Ok(self.recent),
+            _ => self.segments.binary_search_by_key(&key, Segment::key),
         };
+        self.recent = place.unwrap_or_else(|new| new);
         match place {
             Ok(found) => {
                 let segment = &mut self.segments[found];
@@ -271,7 +272,7 @@ impl Samples {
                 _ => shifted.push(Segment { first, end, ..segment.clone() }),
             }
         }
-        Samples { segments: shifted }
+        Samples { segments: shifted, recent: 0 }
     }
 
     pub(super) fn into_sent(self) -> Vec<SentSegment> {
@@ -300,7 +301,7 @@ impl Samples {
             })
         };
         let segments: Vec<Segment> = sent.into_iter().map(segment).collect::<Option<_>>()?;
-        segments.is_sorted_by(|one, two| one.key() < two.key()).then_some(Samples { segments })
+        segments.is_sorted_by(|one, two| one.key() < two.key()).then_some(Samples { segments, recent: 0 })
     }
 
     pub(crate) fn is_empty(&self) -> bool {

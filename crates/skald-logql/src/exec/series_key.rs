@@ -75,8 +75,13 @@ impl SeriesKey {
         loop {
             return match (take_part(&mut rest_a), take_part(&mut rest_b)) {
                 (None, None) => Ordering::Equal,
-                (Some(a), Some(b)) if a == b => continue,
-                (Some(Some(a)), Some(Some(b))) if a.is_ascii() && b.is_ascii() => a.cmp(b),
+                (Some(None), Some(None)) => continue,
+                (Some(Some(one)), Some(Some(two))) => match first_difference(one, two) {
+                    None if one.len() == two.len() => continue,
+                    // Invalid UTF-8 before an ASCII byte is replaced alike in both.
+                    Some((one, two)) if one.is_ascii() && two.is_ascii() => one.cmp(two),
+                    _ => self.pairs(a).cmp(self.pairs(b)),
+                },
                 _ => self.pairs(a).cmp(self.pairs(b)),
             };
         }
@@ -141,6 +146,23 @@ pub(crate) fn sorted_names(names: &[String]) -> Vec<String> {
     names.sort();
     names.dedup();
     names
+}
+
+#[inline]
+fn first_difference<'a>(one: &'a [u8], two: &'a [u8]) -> Option<(&'a u8, &'a u8)> {
+    let equal = 8 * one.as_chunks::<8>().0.iter().zip(two.as_chunks::<8>().0).take_while(|(one, two)| one == two).count();
+    one[equal..].iter().zip(&two[equal..]).find(|(one, two)| one != two)
+}
+
+/// Sets `out` to a key of [`SeriesKey::By`] with another value for the label at `position`.
+#[inline]
+pub(super) fn replace_value(key: &[u8], position: usize, value: &[u8], out: &mut Vec<u8>) {
+    let mut rest = key;
+    out.clear();
+    for at in 0.. {
+        let Some(part) = take_part(&mut rest) else { return };
+        push_part(out, if at == position { Some(value) } else { part });
+    }
 }
 
 #[cfg(test)]

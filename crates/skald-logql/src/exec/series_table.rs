@@ -21,6 +21,10 @@ struct Slot {
 }
 
 impl SeriesTable {
+    pub(crate) fn reserve(&mut self, more: usize) {
+        self.slots.reserve(more, |slot| KeyHash(slot.hash).wide());
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.ends.len()
     }
@@ -36,6 +40,10 @@ impl SeriesTable {
     /// Adds a key that is not yet present and gives it the next number.
     pub(crate) fn insert(&mut self, hash: KeyHash, key: &[u8]) {
         let slot = Slot { hash: hash.0, number: self.ends.len() as u32 };
+        if self.slots.len() == self.slots.capacity() {
+            // Slots are small beside keys and counts, and moving them is slow: grow fourfold.
+            self.reserve(3 * self.len());
+        }
         self.slots.insert_unique(hash.wide(), slot, |slot| KeyHash(slot.hash).wide());
         self.keys.extend_from_slice(key);
         self.ends.push(self.keys.len());

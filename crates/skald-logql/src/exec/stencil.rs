@@ -1,65 +1,184 @@
-//! Unwraps without parsing: reduced lines that differ only in the unwrapped number belong to the same series.
+//! Skips the parser for reduced lines that differ in a single value.
 //!
-//! After `{"path":"/a","took":12.5}` has gone through the stages, the text around `12.5` is a *stencil*. A line with the same text around another
-//! number comes out the same, provided that one parser extracts the label and nothing but `unwrap` looks at it.
+//! After `{"path":"/a","took":12.5}` has gone through the stages, the text around `12.5` is a *stencil*. The same text around another
+//! number gives the same labels but for that one, provided that a single parser extracts it and no stage looks at it. The open value
+//! is the unwrapped label or, in a count, a grouping label.
 
-use super::batch::text;
 use super::pipeline::Step;
-use super::{Pipeline, SeriesKey, Unwrapper};
+use super::row::{RowLabels, names_error};
+use super::{RangeLeaf, SeriesKey, Unwrapper};
 use skald_model::Labels;
 
 /// Stencils are searched linearly.
 const STENCILS_MAX: usize = 16;
 
 pub(super) struct Stencils<'a> {
-    unwrap: &'a Unwrapper,
-    /// The text before the number, the text after it, and the series.
-    known: Vec<(&'a [u8], &'a [u8], usize)>,
+    /// The labels that a stencil may leave open.
+    open: Vec<(&'a str, Role<'a>)>,
+    is_logfmt: bool,
+    known: Vec<Stencil<'a>>,
+}
+
+struct Stencil<'a> {
+    before: &'a [u8],
+    after: &'a [u8],
+    token: Token,
+    role: Role<'a>,
+    series: usize,
+}
+
+#[derive(Clone, Copy)]
+enum Role<'a> {
+    Sample(&'a Unwrapper),
+    /// The position of the label in the series key.
+    Group(usize),
+}
+
+/// How a line differs from one that was counted before.
+#[derive(Debug, PartialEq)]
+pub(super) enum Change<'l> {
+    Sample(f64),
+    Group { position: usize, value: &'l [u8] },
 }
 
 impl<'a> Stencils<'a> {
-    /// For entries of `stream` without metadata. `None` if the number could affect more than the sample value.
-    pub(super) fn new(pipeline: &Pipeline, unwrap: &'a Unwrapper, key: &SeriesKey, stream: &Labels) -> Option<Self> {
-        let (label, mut uses) = (unwrap.label(), 0);
-        let mut note = |name: &str| uses += usize::from(name == label);
-        unwrap.each_name(&mut note);
-        for step in pipeline.steps() {
+    /// For entries of `stream` without metadata. `None` if no label can be left open.
+    pub(super) fn new(leaf: &'a RangeLeaf, stream: &Labels) -> Option<Self> {
+        let mut open = match (&leaf.unwrap, &leaf.key) {
+            (Some(unwrap), key) if !key.has(unwrap.label()) => vec![(unwrap.label(), Role::Sample(unwrap))],
+            (None, SeriesKey::By(names)) => names.iter().map(String::as_str).zip((0..).map(Role::Group)).collect(),
+            _ => return None,
+        };
+        open.retain(|(name, _)| stream.get(name).is_none() && !names_error(name));
+        let (steps, mut close) = (leaf.pipeline.steps(), |used: &str| open.retain(|(name, _)| *name != used));
+        leaf.unwrap.iter().flat_map(Unwrapper::filters).for_each(|filter| filter.each_name(&mut close));
+        for step in steps {
             match step {
-                Step::Filter(condition) => condition.each_name(&mut note),
-                Step::Drop(items) | Step::Keep(items) => items.iter().for_each(|item| note(&item.name)),
+                Step::Filter(condition) => condition.each_name(&mut close),
+                Step::Drop(items) | Step::Keep(items) => items.iter().for_each(|item| close(&item.name)),
                 Step::Json => {}
-                // A strict parser's error includes a position, and two expressions may extract the same value.
+                // The error of a strict parser includes its position, and two expressions may lead to the same value.
                 Step::Logfmt(options) if !options.strict => {}
                 Step::LogfmtKeys { strict: false, keys } if keys.len() == 1 => {}
                 Step::JsonPaths(paths) if paths.len() == 1 => {}
                 _ => return None,
             }
         }
-        let parsers = pipeline.steps().iter().filter(|step| step.is_parser()).count();
-        (uses == 1 && parsers == 1 && !key.has(label) && stream.get(label).is_none()).then(|| Stencils { unwrap, known: Vec::new() })
+        let is_logfmt = steps.iter().any(|step| matches!(step, Step::Logfmt(_) | Step::LogfmtKeys { .. }));
+        let parsers = steps.iter().filter(|step| step.is_parser()).count();
+        (parsers == 1 && !open.is_empty()).then(|| Stencils { open, is_logfmt, known: Vec::new() })
     }
 
-    /// Series and value of a line that fits a stencil.
+    /// The series of a stencil that fits `line`, and what the line changes.
     #[inline]
-    pub(super) fn find(&self, line: &[u8]) -> Option<(usize, f64)> {
-        self.known.iter().find_map(|(before, behind, series)| {
-            let number = line.strip_prefix(*before)?.strip_suffix(*behind).filter(|number| is_number(number))?;
-            Some((*series, self.unwrap.convert(&text(number)).ok()?))
+    pub(super) fn find<'l>(&self, line: &'l [u8]) -> Option<(usize, Change<'l>)> {
+        self.known.iter().find_map(|stencil| {
+            let value = line.strip_prefix(stencil.before)?.strip_suffix(stencil.after)?;
+            Some((stencil.series, stencil.change(value)?))
         })
     }
 
-    /// Remembers a line that counted for `series`; `get` gives its labels.
-    pub(super) fn learn<'r>(&mut self, line: &'a [u8], series: usize, get: impl Fn(&str) -> Option<&'r [u8]>) -> Option<()> {
-        (self.known.len() < STENCILS_MAX && !line.contains(&b'\\')).then_some(())?;
-        let number = get(self.unwrap.label()).filter(|number| is_number(number) && self.unwrap.convert(&text(number)).is_ok())?;
-        // Without escapes, the value appears verbatim in the line. If it appears only once, that is its position.
-        let at = memchr::memmem::find(line, number).filter(|at| memchr::memmem::rfind(line, number) == Some(*at))?;
-        self.known.push((&line[..at], &line[at + number.len()..], series));
-        Some(())
+    /// Remembers a line with the labels `row` that counted for `series`.
+    pub(super) fn learn(&mut self, line: &'a [u8], series: usize, row: &RowLabels) -> Option<()> {
+        (self.known.len() < STENCILS_MAX && line.is_ascii() && !line.contains(&b'\\')).then_some(())?;
+        // The longest value is the likeliest to vary.
+        let values = self.open.iter().filter_map(|(name, role)| Some((row.get(name)?, *role)));
+        let (value, role) = values.max_by_key(|(value, _)| value.len())?;
+        // Without escapes the line has the value verbatim. If it has it only once, that is its place.
+        let at = memchr::memmem::find(line, value).filter(|at| memchr::memmem::rfind(line, value) == Some(*at))?;
+        let (before, after) = (&line[..at], &line[at + value.len()..]);
+        let token = match (before, after) {
+            ([.., b'"'], [b'"', ..]) => Token::Quoted,
+            ([.., b'='], [] | [b' ', ..]) if self.is_logfmt => Token::Bare,
+            _ => Token::Number,
+        };
+        let stencil = Stencil { before, after, token, role, series };
+        stencil.change(value).map(|_| self.known.push(stencil))
     }
 }
 
-/// Whether JSON and logfmt read this as one value, with or without quotes: `-1.5`, `20ms`.
-fn is_number(text: &[u8]) -> bool {
-    matches!(text, [b'0'..=b'9' | b'-', rest @ ..] if rest.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'.'))
+impl Stencil<'_> {
+    #[inline]
+    fn change<'l>(&self, value: &'l [u8]) -> Option<Change<'l>> {
+        match self.role {
+            Role::Group(position) => self.token.admits(value).then_some(Change::Group { position, value }),
+            Role::Sample(unwrap) => {
+                let unusual = || unwrap.convert(std::str::from_utf8(value).ok().filter(|_| self.token.admits(value))?).ok();
+                unwrap.convert_short(value).or_else(unusual).map(Change::Sample)
+            }
+        }
+    }
+}
+
+/// How the open value is written.
+#[derive(Clone, Copy)]
+enum Token {
+    Quoted,
+    /// A logfmt value without quotes.
+    Bare,
+    /// `-1.5` or `20ms`, which are one value anywhere.
+    Number,
+}
+
+impl Token {
+    /// Whether the parser reads `text` in this place as one value, unchanged.
+    #[inline]
+    fn admits(self, text: &[u8]) -> bool {
+        let is_plain = |byte: u8| matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\');
+        match (self, text) {
+            (_, []) => false,
+            (Token::Quoted, _) => text.iter().fold(true, |all, byte| all & is_plain(*byte)),
+            (Token::Bare, _) => text.iter().fold(true, |all, byte| all & is_plain(*byte) & (*byte != b' ') & (*byte != b'=')),
+            (Token::Number, [first, rest @ ..]) => {
+                matches!(first, b'0'..=b'9' | b'-') && rest.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'.')
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::exec::Scratch;
+    use crate::exec::format::Origin;
+    use crate::plan::{Params, Plan, plan};
+    use skald_model::Timestamp;
+
+    /// Learns `shape` with 17 in the place of `@`, and tries it with `value`.
+    #[track_caller]
+    fn check(query: &str, shape: &str, value: &str, want: Option<Change<'_>>) {
+        let planned = plan(&crate::parse(query).expect("valid"), &Params::over(Timestamp(0), Timestamp(1)));
+        let Ok(Plan::Metric(plan)) = planned else { panic!("a metric query") };
+        let (leaf, first, second) = (&plan.leaves()[0], shape.replace('@', "17"), shape.replace('@', value));
+        let mut scratch = Scratch::default();
+        assert!(leaf.pipeline.run_steps(0, Origin { line: first.as_bytes(), timestamp: 0 }, &mut scratch));
+        let found = Stencils::new(leaf, &Labels::empty()).and_then(|mut stencils| {
+            stencils.learn(first.as_bytes(), 0, &scratch.row)?;
+            Some(stencils.find(second.as_bytes())?.1)
+        });
+        assert_eq!(found, want, "{query} on {second}");
+    }
+
+    #[test]
+    fn a_stencil_takes_only_values_that_the_parser_would_read_unchanged() {
+        for (stages, shape, value, fits) in [
+            ("json", r#"{"a":1,"v":"@"}"#, "/a b?c=d", true),
+            ("json", r#"{"v":"@"}"#, r#"x","a":"y"#, false),
+            ("json", r#"{"v":"@"}"#, r"\n", false),
+            ("json", r#"{"v":"@"}"#, "", false),
+            ("json", r#"{"v":@}"#, "-2.5", true),
+            ("json", r#"{"v":@}"#, "null", false),
+            ("json", r#"{"x":17,"v":@}"#, "18", false),
+            ("json | v < 18", r#"{"v":@}"#, "18", false),
+            ("logfmt", "v=@ a=1", "/users/4", true),
+            ("logfmt", "v=@", "x a=2", false),
+        ] {
+            let query = format!(r#"sum by (a, v) (count_over_time({{app="a"}} | {stages} [1m]))"#);
+            check(&query, shape, value, fits.then_some(Change::Group { position: 1, value: value.as_bytes() }));
+        }
+        let query = r#"sum(sum_over_time({app="a"} | json | unwrap v [1m]))"#;
+        check(query, r#"{"v":@}"#, "2.5", Some(Change::Sample(2.5)));
+        check(query, r#"{"v":@}"#, "-1e3", Some(Change::Sample(-1000.0)));
+        check(query, r#"{"v":@}"#, "Inf", None);
+    }
 }

@@ -76,7 +76,12 @@ impl Windows {
         let (start, step, count) = (i128::from(self.steps.start), i128::from(self.steps.step), self.steps.count as i128);
         let at = i128::from(timestamp) + i128::from(self.offset) - start;
         let range = i128::from(self.range);
-        let ceil = |time: i128| (time + step - 1).div_euclid(step).clamp(0, count);
+        let ceil = |time: i128| match time {
+            ..=0 => 0,
+            _ if time > (count - 1) * step => count,
+            // The steps span less than 2^64, and dividing 64 bits is much faster.
+            _ => i128::from((time as u64).div_ceil(step as u64)),
+        };
         let (first, end) = (ceil(at), ceil(at + range));
         let enters = if first < count { first * step } else { i128::MAX };
         let leaves = if end < count { end * step - range } else { i128::MAX };
@@ -244,6 +249,7 @@ impl Differences {
     /// Merges `other`, which must have the same steps.
     pub(crate) fn merge(&mut self, other: Differences, steps: usize) {
         match (&mut *self, other) {
+            (Differences::One(sum), Differences::One(more)) => *sum += more,
             (Differences::One(sum), other) => *sum += other.into_sums(1).first().copied().unwrap_or(0),
             (Differences::Dense(changes), Differences::Sparse(more)) => {
                 more.iter().for_each(|(step, amount)| changes[*step as usize] += amount);

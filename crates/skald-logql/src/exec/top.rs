@@ -79,22 +79,32 @@ pub(super) fn contenders(
     if k > CONTENDERS_K_MAX || k >= values.len() {
         return None;
     }
-    let mut first: Vec<usize> = Vec::with_capacity(k + 1);
-    for place in 0..values.len() {
-        if first.len() == k && first.last().is_none_or(|last| order(*last, place).is_le()) {
-            continue;
+    let (top, mut chosen, mut rest) = (Top::new(smallest, k), Vec::new(), (0..values.len()).collect::<Vec<_>>());
+    // Each round raises the bar to the weakest of the next `k`, as long as that rules out enough.
+    while rest.len() > k {
+        let (before, first) = (rest.len(), first_in_order(&rest, k, &order));
+        let weakest = first.iter().map(|place| values[*place]).reduce(|a, b| if top.goes_before(b, a) { b } else { a });
+        rest.retain(|place| weakest.is_some_and(|weakest| top.goes_before(weakest, values[*place])));
+        chosen.extend(first);
+        if rest.len() > before - before / 8 - 1 {
+            break;
         }
-        let at = first.partition_point(|known| order(*known, place).is_le());
-        first.insert(at, place);
-        first.truncate(k);
     }
-    let top = Top::new(smallest, k);
-    let next = first.iter().map(|place| values[*place]).reduce(|a, b| if top.goes_before(b, a) { b } else { a });
-    let mut chosen: Vec<usize> = (0..values.len()).filter(|place| next.is_some_and(|next| top.goes_before(next, values[*place]))).collect();
-    chosen.extend(first);
+    chosen.extend(rest);
     chosen.sort_unstable();
     chosen.dedup();
     Some(chosen)
+}
+
+fn first_in_order(places: &[usize], k: usize, order: impl Fn(usize, usize) -> std::cmp::Ordering) -> Vec<usize> {
+    let mut first: Vec<usize> = Vec::with_capacity(k + 1);
+    for place in places.iter().copied() {
+        if first.len() < k || first.last().is_some_and(|last| order(*last, place).is_gt()) {
+            first.insert(first.partition_point(|known| order(*known, place).is_le()), place);
+            first.truncate(k);
+        }
+    }
+    first
 }
 
 #[cfg(test)]

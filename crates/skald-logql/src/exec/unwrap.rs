@@ -30,7 +30,7 @@ impl Unwrapper {
     /// An entry's value, or `None` if the label is missing or a filter drops it. A failed conversion gives 0 and sets the entry's error.
     pub(crate) fn value(&self, row: &mut RowLabels) -> Option<f64> {
         let found = row.get(&self.label).filter(|value| !value.is_empty())?;
-        let value = match self.convert(&text(found)) {
+        let value = match self.convert_short(found).map_or_else(|| self.convert(&text(found)), Ok) {
             Ok(value) => value,
             Err(details) => {
                 row.set_error(EXTRACTION_ERROR, Some(&details));
@@ -42,6 +42,20 @@ impl Unwrapper {
 
     pub(super) fn label(&self) -> &str {
         &self.label
+    }
+
+    pub(super) fn filters(&self) -> &[Condition] {
+        &self.filters
+    }
+
+    /// The fast path of [`Unwrapper::convert`], for values such as `12.5` and `20ms`.
+    #[inline]
+    pub(super) fn convert_short(&self, text: &[u8]) -> Option<f64> {
+        match self.conversion {
+            None => units::short_float(text),
+            Some(Conversion::Duration | Conversion::DurationSeconds) => units::short_duration(text).map(|nanos| nanos as f64 / 1e9),
+            Some(Conversion::Bytes) => None,
+        }
     }
 
     pub(super) fn convert(&self, text: &str) -> Result<f64, String> {

@@ -65,6 +65,7 @@ impl StepVectors {
         let count = leaf.windows.steps.count();
         let mut vectors = StepVectors { series: Vec::with_capacity(counted.len()), steps: vec![Vec::new(); count] };
         let mut points = 0;
+        let held: usize = counted.iter().map(|series| size_of::<Counted>() + series.labels.heap_bytes()).sum();
         for (at, Counted { labels, rows, bytes, samples }) in counted.into_iter().enumerate() {
             if let LeafValue::Folded(fold) = leaf.value {
                 samples.finish(fold, &leaf.windows, account, |step, value| {
@@ -72,7 +73,7 @@ impl StepVectors {
                     points += 1;
                 })?;
                 vectors.series.push(labels);
-                account.check(points * POINT_BYTES)?;
+                account.check(held + points * POINT_BYTES)?;
                 continue;
             }
             let rows = rows.into_sums(count);
@@ -83,7 +84,7 @@ impl StepVectors {
                 points += 1;
             }
             vectors.series.push(labels);
-            account.check(points * POINT_BYTES)?;
+            account.check(held + points * POINT_BYTES)?;
         }
         Ok(vectors)
     }

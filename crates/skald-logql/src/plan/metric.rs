@@ -15,8 +15,8 @@ use skald_model::Timestamp;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Maximum number of series in a leaf that feeds other functions.
-const INNER_SERIES_MAX: usize = 200_000;
+/// Maximum series of a leaf below other functions. The memory budget usually ends a query sooner; this bounds the time to sort them.
+const INNER_SERIES_MAX: usize = 5_000_000;
 
 /// A planned metric query.
 #[derive(Debug)]
@@ -132,7 +132,7 @@ impl MetricPlan {
         let mut values = Vec::with_capacity(states.len());
         for (at, state) in states.into_iter().enumerate() {
             let leaf = Arc::clone(state.leaf());
-            let vectors = StepVectors::from_counts(&leaf, state.into_series(self.tops[at])?, &account)?;
+            let vectors = StepVectors::from_counts(&leaf, state.into_series(self.tops[at], &account)?, &account)?;
             account.add(vectors.heap_bytes())?;
             values.push(Some(vectors));
         }

@@ -6,6 +6,7 @@ mod fragment;
 mod hints;
 mod log;
 mod metric;
+mod quick;
 mod rewrite;
 mod stages;
 #[cfg(test)]
@@ -21,6 +22,7 @@ pub use describe::{Operator, Property};
 pub use error::PlanError;
 pub use log::LogPlan;
 pub use metric::MetricPlan;
+pub use quick::is_quick;
 pub use rewrite::{Rewrite, Rewrites};
 
 /// A query's time range, limits and options.

@@ -27,7 +27,7 @@ impl ParseFloatError {
 /// # Errors
 /// [`ParseFloatError`] for any other text, or a number too large.
 pub fn parse_float(text: &str) -> Result<f64, ParseFloatError> {
-    if let Some(value) = short_decimal(text.as_bytes()) {
+    if let Some(value) = super::short_float(text.as_bytes()) {
         return Ok(value);
     }
     let syntax = || ParseFloatError::Syntax(text.to_owned());
@@ -56,19 +56,6 @@ pub fn parse_float(text: &str) -> Result<f64, ParseFloatError> {
         digits.parse::<f64>().map_err(|_| syntax())?
     };
     if value.is_infinite() { Err(ParseFloatError::Range(text.to_owned())) } else { Ok(sign * value) }
-}
-
-/// Fast path for typical values. The digits and the power of ten are both exact, so their quotient is correctly rounded.
-fn short_decimal(bytes: &[u8]) -> Option<f64> {
-    if bytes.is_empty() || bytes.len() > 15 {
-        return None;
-    }
-    let digit = |sum: u64, b: &u8| b.is_ascii_digit().then(|| sum * 10 + u64::from(b - b'0'));
-    let Some(point) = bytes.iter().position(|b| *b == b'.').filter(|point| *point > 0) else {
-        return bytes.iter().try_fold(0, digit).map(|value| value as f64);
-    };
-    let fraction = &bytes[point + 1..];
-    bytes[..point].iter().chain(fraction).try_fold(0, digit).map(|value| value as f64 / 10u64.pow(fraction.len() as u32) as f64)
 }
 
 fn underscores_separate_digits(text: &str) -> bool {

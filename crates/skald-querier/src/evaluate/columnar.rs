@@ -19,9 +19,12 @@ pub(super) fn read(
 ) -> Result<FrameLines, FormatError> {
     let spans = shares.iter().map(|share| share.in_frame(frame));
     let span = spans.reduce(|one, two| one.start.min(two.start)..one.end.max(two.end)).unwrap_or_default();
-    if let Reduction::Fields(fields) = &reading.reduction
-        && let Some(projection) = stored.project(&Choice(fields), span.clone())?
-    {
+    let reduced = match &reading.reduction {
+        Reduction::Fields(fields) => stored.project(&Choice(fields), span.clone())?,
+        Reduction::Literals { literals, ignore_case } => stored.reduce_to(literals, *ignore_case, span.clone())?,
+        Reduction::None | Reduction::EmptyUnless(_) | Reduction::FieldsFirst(_) => None,
+    };
+    if let Some(projection) = reduced {
         return Ok(FrameLines::Reduced(projection));
     }
     let query = |probe: &Probe| filter::query_for(&block.block, &block.runs, probe);

@@ -4,14 +4,14 @@ use crate::evaluate::state::{Evaluation, State};
 use crate::request::error::QueryError;
 use crate::request::stats::{CacheStats, QueryStats};
 use crate::request::work::Work;
-use crate::sources::Sources;
 use crate::sources::cache::{Known, Shelf};
 use crate::sources::unit::Unit;
+use crate::sources::{RunSource, Sources, StreamSources};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use skald_logql::exec::{Batch, EvalError, LeafState, LineNeed, RangeLeaf, Selection, Stats};
-use skald_model::Timestamp;
-use skald_store::DataObject;
+use skald_model::{Labels, Timestamp};
+use skald_store::{DataObject, OpenObject};
 use std::sync::Arc;
 
 /// Number of streams counted between checks of the states' memory use.
@@ -168,7 +168,7 @@ impl Part {
 }
 
 /// Which state an object's runs are added to.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 enum Counts {
     Rest,
     Part(usize),
@@ -198,26 +198,47 @@ impl States {
             if i % STREAMS_UNCOUNTED == 0 {
                 held.resize(self.heap_bytes())?;
             }
-            let mut rest = Vec::with_capacity(stream.runs.len());
-            for source in stream.runs.drain(..) {
-                let state = match source.place.object().map_or(Counts::Rest, |object| self.places[object]) {
-                    Counts::Rest => &mut self.rest,
-                    Counts::Part(part) => &mut self.parts[part],
-                    Counts::Already => continue,
+            let (StreamSources { labels, runs }, objects) = (stream, &sources.objects);
+            let mut is_left = Vec::with_capacity(runs.len());
+            let place = |run: &RunSource| run.place.object().map_or(Counts::Rest, |object| self.places[object]);
+            for runs in runs.chunk_by(|one, two| place(one) == place(two)) {
+                let state = match place(&runs[0]) {
+                    Counts::Rest if by_directory => &mut self.rest,
+                    Counts::Part(part) if by_directory => &mut self.parts[part],
+                    place => {
+                        is_left.extend(runs.iter().map(|_| place != Counts::Already));
+                        continue;
+                    }
                 };
-                let counts = source.place.counts(&sources.objects).filter(|_| by_directory && source.keep.is_none());
-                if let Some((counts, columns)) = counts
-                    && state.add_run(&stream.labels, &counts, columns.iter().map(|column| &*column.name))?
-                {
-                    stats.object_lines += counts.rows;
-                    stats.object_bytes += counts.line_bytes;
-                    stats.post_filter_lines += counts.rows;
-                } else {
-                    rest.push(source);
+                // In a long window, all runs of a stream count as one.
+                let are_counted = runs.len() > 1 && leaf.pipeline().passes_everything() && count(state, labels, runs, objects, stats)?;
+                for run in runs.chunks(1) {
+                    is_left.push(!are_counted && !count(state, labels, run, objects, stats)?);
                 }
             }
-            stream.runs = rest;
+            let mut is_left = is_left.into_iter();
+            runs.retain(|_| is_left.next() == Some(true));
         }
         Ok(())
     }
+}
+
+/// Counts runs of one stream from the directory. Returns false, with nothing counted, if that would not be exact.
+fn count(
+    state: &mut LeafState,
+    labels: &Labels,
+    runs: &[RunSource],
+    objects: &[Arc<OpenObject>],
+    stats: &mut QueryStats,
+) -> Result<bool, EvalError> {
+    let counts = runs.iter().map(|run| run.place.counts().filter(|_| run.keep.is_none()));
+    let Some(Some(counts)) = counts.reduce(|one, two| Some(one?.plus(two?))) else { return Ok(false) };
+    let columns = runs.iter().flat_map(|run| run.place.columns(objects));
+    let is_counted = state.add_run(labels, &counts, columns.map(|column| &*column.name))?;
+    if is_counted {
+        stats.object_lines += counts.rows;
+        stats.object_bytes += counts.line_bytes;
+        stats.post_filter_lines += counts.rows;
+    }
+    Ok(is_counted)
 }

@@ -7,11 +7,11 @@ use crate::sources::reader::Reader;
 use crate::sources::tables::OPEN_MAX;
 use crate::sources::unit::{Unit, UnitRun};
 use futures::{StreamExt, TryStreamExt};
+use rustc_hash::FxHashMap;
 use skald_block::{BlockSet, Decoder, FilterQuery, Syntax};
 use skald_logql::exec::{FieldParser, FieldUse, Probe};
 use skald_runtime::chain;
 use skald_store::OpenObject;
-use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Cost of building the filter query for one unit, in steps.
@@ -80,7 +80,7 @@ pub(super) fn query_for(block: &BlockRef, runs: &[UnitRun], probe: &Probe) -> Fi
 /// Returns the units, the index of each unit's filter query, and the distinct filter queries.
 fn ask(units: Vec<Unit>, probe: &Probe) -> (Vec<Unit>, Vec<Option<usize>>, Vec<(Arc<OpenObject>, FilterQuery)>) {
     let names = probe.metadata_names();
-    let (mut numbers, mut queries) = (HashMap::<Question, usize>::new(), Vec::new());
+    let (mut numbers, mut queries) = (FxHashMap::<Question, usize>::default(), Vec::new());
     let mut number = |unit: &Unit| {
         let Unit::Block { block, runs } = unit else { return None };
         let new = |question: &Question| {

@@ -12,6 +12,7 @@ use crate::sources::fetch::{self, BlockRef, Fetch, FramesOf, RawBlock};
 use crate::sources::reader::Reader;
 use crate::sources::unit::Unit;
 use skald_block::{Extent, FrameEntry};
+use skald_logql::exec::{LineNeed, Needs};
 use skald_model::Timestamp;
 use skald_store::ReadError;
 use std::sync::Arc;
@@ -19,6 +20,8 @@ use tracing::{Instrument, instrument};
 
 /// Maximum raw row bytes per job. A single unit may exceed it.
 const JOB_BYTES: u64 = 2 << 20;
+/// Decoded bytes of a row without line and metadata.
+const ROW_BYTES: u64 = 16;
 /// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
 /// A job's memory use, excluding its state, as a multiple of its raw row bytes. Covers stored bytes, decoded rows and parsing copies.
@@ -56,9 +59,9 @@ impl Reader {
         outcome: Outcome,
     ) -> Result<(Vec<E::State>, Outcome), QueryError> {
         use futures::TryStreamExt;
+        let (at_once, job_bytes) = self.jobs(units.iter().map(|unit| weight(unit, &reading.needs)).sum());
         let shared = Arc::new(Shared::new(evaluation, &units, reading, &self.work, outcome));
-        let (at_once, job_bytes) = self.jobs(units.iter().map(Unit::raw_bytes).sum());
-        let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes).into_iter().map(Ok));
+        let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes, shared.needs()).into_iter().map(Ok));
         jobs.try_for_each_concurrent(at_once, |job| self.run_job(job, shared.clone())).await?;
         Ok(shared.take_result())
     }
@@ -141,10 +144,10 @@ impl Reader {
 }
 
 /// Groups neighbouring units so that small ones share a job.
-fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64) -> Vec<Vec<Unit>> {
+fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64, needs: &Needs) -> Vec<Vec<Unit>> {
     let (mut jobs, mut bytes) = (Vec::<Vec<Unit>>::new(), u64::MAX);
     for unit in units {
-        let size = unit.raw_bytes();
+        let size = weight(&unit, needs);
         if bytes.saturating_add(size) > job_bytes || lazy {
             jobs.push(Vec::new());
             bytes = 0;
@@ -153,4 +156,11 @@ fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64) -> Vec<Vec<Unit>> {
         jobs.last_mut().expect("the first unit makes one").push(unit);
     }
     jobs
+}
+
+/// Roughly the bytes that evaluating a unit decodes.
+fn weight(unit: &Unit, needs: &Needs) -> u64 {
+    let (Unit::Block { block, .. }, LineNeed::None | LineNeed::Lengths) = (unit, needs.lines) else { return unit.raw_bytes() };
+    let columns = block.entry().columns.iter().filter(|column| needs.columns.contains(&column.name));
+    ROW_BYTES * u64::from(block.entry().rows) + columns.map(|column| u64::from(column.extent.raw_len)).sum::<u64>()
 }

@@ -119,7 +119,9 @@ pub fn legacy_streams(streams: &[LogStream], warnings: &[String], stats: &QueryS
         out.extend_from_slice(b",\"warnings\":");
         list(&mut out, warnings, |out, warning| text(out, warning.as_bytes(), Html::Keep));
     }
-    let _ = writeln!(out, ",\"stats\":{}}}", stats.to_json());
+    out.extend_from_slice(b",\"stats\":");
+    stats.write_json(&mut out);
+    out.extend_from_slice(b"}\n");
     growing.finish(out)
 }
 
@@ -202,11 +204,24 @@ fn metric_labels(out: &mut Vec<u8>, labels: &LabelSet) {
 fn point(out: &mut Vec<u8>, at: Timestamp, value: f64) {
     let millis = at.0.div_euclid(1_000_000);
     let (secs, rest) = (millis.div_euclid(1000), millis.rem_euclid(1000));
-    if rest == 0 {
-        let _ = write!(out, "[{secs},\"{}\"]", format_sample(value));
-    } else {
-        let fraction = format!("{rest:03}");
-        let _ = write!(out, "[{secs}.{},\"{}\"]", fraction.trim_end_matches('0'), format_sample(value));
+    out.push(b'[');
+    let _ = serde_json::to_writer(&mut *out, &secs);
+    if rest > 0 {
+        out.extend_from_slice(format!(".{rest:03}").trim_end_matches('0').as_bytes());
+    }
+    out.extend_from_slice(b",\"");
+    sample(out, value);
+    out.extend_from_slice(b"\"]");
+}
+
+/// Like [`format_sample`], with the faster formatter of `serde_json` wherever that uses no exponent.
+fn sample(out: &mut Vec<u8>, value: f64) {
+    if !(1e-4..1e15).contains(&value.abs()) {
+        return out.extend_from_slice(format_sample(value).as_bytes());
+    }
+    let _ = serde_json::to_writer(&mut *out, &value);
+    if out.ends_with(b".0") {
+        out.truncate(out.len() - 2);
     }
 }
 
@@ -247,7 +262,9 @@ fn open(out: &mut Vec<u8>, result_type: &str, warnings: &[String]) {
 }
 
 fn close(out: &mut Vec<u8>, stats: &QueryStats) {
-    let _ = write!(out, ",\"stats\":{}}}}}", stats.to_json());
+    out.extend_from_slice(b",\"stats\":");
+    stats.write_json(out);
+    out.extend_from_slice(b"}}");
 }
 
 fn list<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: impl FnMut(&mut Vec<u8>, T)) {
@@ -390,6 +407,16 @@ mod tests {
         let mut out = Vec::new();
         text(&mut out, bytes, html);
         assert_eq!(String::from_utf8(out).expect("JSON is UTF-8"), want);
+    }
+
+    #[test]
+    fn samples_have_the_shortest_digits_and_no_exponent() {
+        let scaled = (-9..22).flat_map(|power| [1.0, -1.0 / 3.0, 9.99, 7.0 / 300.0].map(|value| value * 10f64.powi(power)));
+        for value in scaled.chain([0.0, -0.0, f64::NAN, f64::INFINITY]) {
+            let mut out = Vec::new();
+            sample(&mut out, value);
+            assert_eq!(String::from_utf8_lossy(&out), format_sample(value));
+        }
     }
 
     #[test]

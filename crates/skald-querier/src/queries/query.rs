@@ -7,11 +7,14 @@ use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use skald_logql::ast::Expr;
-use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites, plan};
+use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites, is_quick, plan};
 use skald_model::Timestamp;
 use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// Longer queries are always planned on the CPU pool.
+const QUICK_TEXT_MAX: usize = 512;
 
 impl Querier {
     /// Answers a log or metric query.
@@ -71,16 +74,18 @@ impl Querier {
     async fn answer(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Answer, QueryError> {
         let PlanParams { start, end, step, now, max_series, .. } = *params;
         let query = FragmentQuery { text: text.to_owned(), start, end, step, now, max_series: max_series as u64 };
+        let quick = (text.len() <= QUICK_TEXT_MAX).then(|| skald_logql::parse(text)).transpose()?.filter(is_quick);
+        let steps = if quick.is_some() { text.len() } else { usize::MAX };
         let (work, text, params) = (caller.work().clone(), text.to_owned(), params.clone());
         let make = move || {
-            let expr = skald_logql::parse(&text)?;
+            let expr = quick.map_or_else(|| skald_logql::parse(&text), Ok)?;
             let plan = plan(&expr, &params)?;
             if let Some(profiler) = work.profiler() {
                 profiler.planned(expr.to_string(), plan.describe(&expr));
             }
             Ok(plan)
         };
-        match caller.work().on_pool(make).await? {
+        match caller.work().steps(steps, make).await? {
             Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
             Plan::Metric(plan) => self.metric(caller, plan, Vec::new(), Some(&query)).await,
         }

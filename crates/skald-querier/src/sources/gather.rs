@@ -118,7 +118,8 @@ impl Builder {
 
     fn stream(&mut self, labels: &Labels) -> &mut StreamSources {
         let streams = &mut self.sources.streams;
-        let at = *self.by_labels.entry(labels.clone()).or_insert_with(|| {
+        let at = self.by_labels.get(labels).copied().unwrap_or_else(|| {
+            self.by_labels.insert(labels.clone(), streams.len());
             streams.push(StreamSources { labels: labels.clone(), runs: Vec::new() });
             streams.len() - 1
         });
@@ -146,13 +147,17 @@ impl Builder {
     fn add_object(&mut self, view: &View, matched: Matched) -> Result<(), QueryError> {
         let Matched { open, streams, has_all, held } = matched;
         let (number, range) = (self.sources.objects.len(), self.range);
+        let counted = self.held.bytes();
+        self.held.grow(streams.len() as u64 * RUN_BYTES)?;
+        let mut all_runs = 0;
+        let mut is_inside = true;
+        self.by_labels.reserve(streams.len().saturating_sub(self.by_labels.len()));
         for (stream, labels) in streams {
             let labels = view.labels(&labels);
             let runs = open.footer.runs_of(stream);
-            self.held.grow(runs.len() as u64 * RUN_BYTES)?;
+            all_runs += runs.len() as u64;
             let mut first_row = 0;
             let sources = self.stream(&labels);
-            let mut is_inside = true;
             for (at, run) in runs {
                 let run = *run;
                 let order = order(at_of(&open), first_row);
@@ -163,12 +168,10 @@ impl Builder {
                     sources.runs.push(RunSource { min: run.min_time, max: run.max_time, rows: run.rows, order, place, keep: None });
                 }
             }
-            if !is_inside {
-                self.sources.outside.insert(number);
-            }
         }
+        self.held.resize(counted + all_runs * RUN_BYTES)?;
         let (min, max) = open.footer.summary.time_span();
-        if !has_all && !range.covers(min, max) {
+        if !is_inside || (!has_all && !range.covers(min, max)) {
             self.sources.outside.insert(number);
         }
         self.sources.objects.push(open);

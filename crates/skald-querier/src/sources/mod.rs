@@ -51,11 +51,19 @@ impl Place {
         }
     }
 
-    /// A run's counts from the directory, and its block's metadata columns.
-    pub(crate) fn counts<'a>(&self, objects: &'a [Arc<OpenObject>]) -> Option<(RunCounts, &'a [ColumnEntry])> {
+    /// The directory's counts of a run.
+    pub(crate) fn counts(&self) -> Option<RunCounts> {
         match self {
             Place::Memory(_) => None,
-            Place::Block { object, block, run } => Some((run_counts(run), &objects[*object].footer.blocks[*block as usize].columns)),
+            Place::Block { run, .. } => Some(run_counts(run)),
+        }
+    }
+
+    /// The metadata columns of its block.
+    pub(crate) fn columns<'a>(&self, objects: &'a [Arc<OpenObject>]) -> &'a [ColumnEntry] {
+        match self {
+            Place::Memory(_) => &[],
+            Place::Block { object, block, .. } => &objects[*object].footer.blocks[*block as usize].columns,
         }
     }
 

@@ -208,9 +208,24 @@ pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_v
             Some(streams) => streams.into_iter().filter(|stream| lists.iter().any(|list| list.binary_search(stream).is_ok())).collect(),
         });
     }
-    let streams = narrowed.unwrap_or_else(|| (0..table.len() as u32).collect());
-    let labeled = streams.into_iter().map(|stream| (stream, table.labels(stream)));
-    labeled.filter(|(_, labels)| selector.matches(labels)).collect()
+    let mut streams = narrowed.unwrap_or_else(|| (0..table.len() as u32).collect());
+    let mut by_stream = Vec::new();
+    for (at, matcher) in selector.matchers().iter().enumerate() {
+        // Testing each value once pays unless few streams are left.
+        if streams.len() < table.values(&matcher.name).len().max(table.len() / 16) {
+            by_stream.push((at, &matcher.name));
+            continue;
+        }
+        let if_absent = selector.matcher_matches(at, "");
+        let mut passes = vec![if_absent; table.len()];
+        let others = table.values(&matcher.name).filter(|(value, _)| selector.matcher_matches(at, value) != if_absent);
+        others.flat_map(|(_, streams)| streams).for_each(|stream| passes[*stream as usize] = !if_absent);
+        streams.retain(|stream| passes[*stream as usize]);
+    }
+    let mut labeled = Vec::with_capacity(if by_stream.is_empty() { streams.len() } else { 0 });
+    let matches = |labels: &Labels| by_stream.iter().all(|(at, name)| selector.matcher_matches(*at, labels.get(name).unwrap_or_default()));
+    labeled.extend(streams.into_iter().map(|stream| (stream, table.labels(stream))).filter(|(_, labels)| matches(labels)));
+    labeled
 }
 
 /// The sorted union of sorted lists.

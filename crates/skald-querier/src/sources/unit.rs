@@ -5,7 +5,6 @@ use crate::sources::{Place, RunSource, Sources};
 use skald_block::Run;
 use skald_logql::exec::Selection;
 use skald_model::{Labels, Rows, Timestamp};
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -57,7 +56,7 @@ impl Unit {
 
 /// One unit for each chunk of memory and each block, with all its runs.
 pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
-    let mut blocks: BTreeMap<(usize, u32), Vec<UnitRun>> = BTreeMap::new();
+    let mut blocks: Vec<Vec<Vec<UnitRun>>> = vec![Vec::new(); sources.objects.len()];
     let mut units = Vec::new();
     for stream in &mut sources.streams {
         // A run that is entirely duplicates need not be read.
@@ -67,13 +66,16 @@ pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
             match place {
                 Place::Memory(rows) => units.push(Unit::Memory { labels, rows, order, keep }),
                 Place::Block { object, block, run } => {
-                    blocks.entry((object, block)).or_default().push(UnitRun { labels, run, order, keep })
+                    let (blocks, block) = (&mut blocks[object], block as usize);
+                    blocks.resize_with(blocks.len().max(block + 1), Vec::new);
+                    blocks[block].push(UnitRun { labels, run, order, keep });
                 }
             }
         }
     }
-    for ((object, number), runs) in blocks {
-        units.push(Unit::Block { block: BlockRef { open: sources.objects[object].clone(), number }, runs });
+    for (open, blocks) in sources.objects.iter().zip(blocks) {
+        let wanted = (0..).zip(blocks).filter(|(_, runs)| !runs.is_empty());
+        units.extend(wanted.map(|(number, runs)| Unit::Block { block: BlockRef { open: open.clone(), number }, runs }));
     }
     units
 }

@@ -9,6 +9,9 @@ use crate::exec::{
 /// `result` is the line data that the pipeline's consumer needs.
 pub(super) fn reduction(line_filters: &[LineMatcher], steps: &[Step], hints: &Hints, result: LineNeed) -> Reduction {
     if !steps.iter().any(Step::reads_line) {
+        if let (LineNeed::None, Some(literals)) = (result, literals(line_filters)) {
+            return literals;
+        }
         let excluded = Probe::any(line_filters.iter().map(|filter| filter.excluded().clone()));
         let suffices = result == LineNeed::None && !line_filters.is_empty() && !excluded.is_anything();
         return if suffices { Reduction::EmptyUnless(excluded) } else { Reduction::None };
@@ -27,6 +30,14 @@ pub(super) fn reduction(line_filters: &[LineMatcher], steps: &[Step], hints: &Hi
         Some(last) if steps[..last].iter().any(reads_fields) => Reduction::FieldsFirst(field_use(&steps[..=last], hints)),
         _ => Reduction::None,
     }
+}
+
+/// `None` unless there are filters, and all look for literals with the same regard for case.
+fn literals(line_filters: &[LineMatcher]) -> Option<Reduction> {
+    let all = line_filters.iter().map(LineMatcher::literals).collect::<Option<Vec<_>>>()?.concat();
+    let ignore_case = all.first()?.1;
+    let literals = all.into_iter().map(|(text, folds)| (folds == ignore_case).then_some(text)).collect::<Option<_>>()?;
+    Some(Reduction::Literals { literals, ignore_case })
 }
 
 fn reads_fields(step: &Step) -> bool {

@@ -18,6 +18,7 @@ use tower::ServiceExt;
 const PARSERS: &[&str] = &[
     "| json", "| json", "| json", "| logfmt", "| logfmt", "| logfmt --strict", "| logfmt --keep-empty", "| json | logfmt", "| logfmt | json", "| json a, n", "| logfmt n, a=\"b\"",
     "| json a=\"a.b\", n=\"b.n\", b=\"b\"", "| json a=\"a[1].a\", n=`[\"a.b\"]`", "| logfmt --strict n=\"a_b\"", "| json b=\"n\" | json", "| unpack", "| pattern \"<a> <n> <_>\"", "",
+    "|= \"0\"", "!= \"ok\"", "|~ \"(?i)ERROR|get\"",
 ];
 #[rustfmt::skip]
 const STAGES: &[&str] = &[
@@ -132,7 +133,8 @@ async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
     let Plan::Log(all) = planned(r#"{app="a"}"#, usize::MAX) else { panic!("a log query") };
     for (query, blocks, bytes) in [
         (r#"sum(count_over_time({app="a"} | json | status >= 500 [1h]))"#, 1, 2 * r#"{"status":200}"#.len()),
-        (r#"sum(count_over_time({app="a"} != "fail" [1h]))"#, 2, len),
+        (r#"sum(count_over_time({app="a"} !~ "fail.+" [1h]))"#, 2, len),
+        (r#"sum(count_over_time({app="a"} |= "msg" != "fail" [1h]))"#, 2, "msg|msg|fail|msg|".len()),
         (r#"{app="a"} | json | status > 500"#, 0, 0),
         (r#"{app="a"} | json | msg != "fine""#, 2, len),
         (r#"{app="a"} |= "fai""#, 2, len),

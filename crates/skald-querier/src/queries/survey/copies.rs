@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 /// For each stream, counts merged data plus the copy of the ingester with the most rows. This is exact if one ingester was always up.
 /// Otherwise the entries it missed are not counted until the copies are merged.
-pub(super) struct OneCopy<S> {
-    inner: S,
+pub(super) struct OneCopy {
+    inner: Box<dyn Survey>,
     /// One per tenant; the list is short.
     views: Vec<View>,
     copies: FxHashMap<(usize, Labels), BTreeMap<DiskId, Copy>>,
@@ -28,13 +28,13 @@ struct Copy {
     in_memory: Vec<(Arc<Rows>, Option<Vec<u32>>)>,
 }
 
-impl<S: Survey> OneCopy<S> {
-    pub(super) fn new(inner: S) -> Self {
+impl OneCopy {
+    pub(super) fn new(inner: Box<dyn Survey>) -> Self {
         OneCopy { inner, views: Vec::new(), copies: FxHashMap::default(), bytes: 0 }
     }
 
     /// The survey, with one copy of each stream.
-    pub(super) fn finish(mut self) -> Result<S, QueryError> {
+    pub(super) fn finish(mut self) -> Result<Box<dyn Survey>, QueryError> {
         for ((view, labels), copies) in self.copies {
             let stream = Stream { view: &self.views[view], labels: &labels, copy_of: None };
             let Some(most) = copies.into_values().max_by_key(|copy| copy.rows) else { continue };
@@ -49,8 +49,10 @@ impl<S: Survey> OneCopy<S> {
     }
 }
 
-impl<S: Survey> Survey for OneCopy<S> {
-    const COUNTS: bool = S::COUNTS;
+impl Survey for OneCopy {
+    fn counts(&self) -> bool {
+        self.inner.counts()
+    }
 
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool {
         self.inner.is_enough(min, max)

@@ -52,7 +52,9 @@ struct StatsSurvey {
 }
 
 impl Survey for StatsSurvey {
-    const COUNTS: bool = true;
+    fn counts(&self) -> bool {
+        true
+    }
 
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool {
         self.buckets.bucket_around(min, max).is_some()

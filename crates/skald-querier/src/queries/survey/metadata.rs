@@ -81,7 +81,7 @@ impl Querier {
         caller: &Caller,
         selectors: &[Selector],
         range: TimeRange,
-        new: impl Fn() -> M,
+        new: impl Fn() -> M + Sync,
         count: impl Fn(&M) -> usize,
     ) -> Result<(M, Vec<String>), QueryError> {
         let started = self.monotonic();
@@ -110,7 +110,9 @@ trait Made: Send + 'static {
 }
 
 impl<M: Made> Survey for List<M> {
-    const COUNTS: bool = false;
+    fn counts(&self) -> bool {
+        false
+    }
 
     /// `min` and `max` are timestamps of actual entries.
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool {

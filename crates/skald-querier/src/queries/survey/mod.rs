@@ -33,11 +33,12 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use skald_block::StreamTable;
 use skald_index::{IndexedStream, LabelValues, Reference};
-use skald_logql::ast::Matcher;
+use skald_logql::ast::{MatchOp, Matcher};
 use skald_logql::exec::Selector;
 use skald_model::{DiskId, Labels, Rows, TenantId, TimeRange, Timestamp};
 use skald_rpc::{Ingester, SelectedRows};
 use skald_store::DataObject;
+use std::any::Any;
 use std::collections::{BTreeMap, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
@@ -46,9 +47,9 @@ use std::sync::Arc;
 const STREAMS_UNCHECKED: usize = 1024;
 
 /// Accumulates a result from the matching streams.
-pub(crate) trait Survey: Send + Sized + 'static {
+pub(crate) trait Survey: Send + Any {
     /// Whether the survey counts entries, or only needs to know that a stream has some in the range.
-    const COUNTS: bool;
+    fn counts(&self) -> bool;
 
     /// Whether a summary of the rows between these times is precise enough.
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool;
@@ -96,7 +97,9 @@ pub(crate) enum Found<'a> {
 
 /// Compiles matchers on the CPU pool: large regular expressions take a while.
 pub(crate) async fn compile(caller: &Caller, matchers: Vec<Matcher>) -> Result<Selector, QueryError> {
-    caller.work().on_pool(move || Ok(Selector::compile(&matchers).map_err(crate::request::params::ParamError)?)).await
+    let is_plain = matchers.iter().all(|matcher| matches!(matcher.op, MatchOp::Equal | MatchOp::NotEqual));
+    let steps = if is_plain { matchers.len() } else { usize::MAX };
+    caller.work().steps(steps, move || Ok(Selector::compile(&matchers).map_err(crate::request::params::ParamError)?)).await
 }
 
 /// Converts inclusive bounds to a half-open range.
@@ -111,24 +114,27 @@ impl Querier {
         caller: &Caller,
         selectors: &[Selector],
         range: TimeRange,
-        new: impl Fn() -> S,
+        new: impl Fn() -> S + Sync,
     ) -> Result<(S, Vec<String>, QueryStats), QueryError> {
         let reader = self.reader(caller);
         // Ingesters that do not share our catalogue are a cluster, where each entry is replicated.
-        if !S::COUNTS || !reader.catalog.needs_telling() {
-            return self.survey_all(caller, selectors, range, new).await;
+        let has_copies = reader.catalog.needs_telling() && new().counts();
+        let boxed = || -> Box<dyn Survey> { if has_copies { Box::new(OneCopy::new(Box::new(new()))) } else { Box::new(new()) } };
+        let (mut survey, warnings, stats) = self.survey_all(caller, selectors, range, &boxed).await?;
+        if has_copies {
+            survey = caller.work().on_pool(move || unboxed::<OneCopy>(survey).finish()).await?;
         }
-        let (copies, warnings, stats) = self.survey_all(caller, selectors, range, || OneCopy::new(new())).await?;
-        Ok((caller.work().on_pool(move || copies.finish()).await?, warnings, stats))
+        Ok((unboxed(survey), warnings, stats))
     }
 
-    async fn survey_all<S: Survey>(
+    /// Not generic, because it is a lot of code to compile for each kind of survey.
+    async fn survey_all(
         &self,
         caller: &Caller,
         selectors: &[Selector],
         range: TimeRange,
-        new: impl Fn() -> S,
-    ) -> Result<(S, Vec<String>, QueryStats), QueryError> {
+        new: &(dyn Fn() -> Box<dyn Survey> + Sync),
+    ) -> Result<(Box<dyn Survey>, Vec<String>, QueryStats), QueryError> {
         let mut by_tenant = BTreeMap::<TenantId, Vec<View>>::new();
         for selector in selectors {
             for view in View::of_all(caller.tenants(), selector) {
@@ -166,12 +172,13 @@ impl Querier {
 }
 
 /// A survey in progress.
-struct Asking<S> {
+struct Asking {
+    counts: bool,
     reader: Reader,
     range: TimeRange,
     /// The current tenant's deletes.
     deleted: Deleted,
-    survey: Option<S>,
+    survey: Option<Box<dyn Survey>>,
     /// Memory reserved for the survey.
     held: Held,
     warnings: Vec<String>,
@@ -181,10 +188,11 @@ struct Asking<S> {
 /// The streams for which the index is too coarse, by object number. An empty list means: only check that the object is readable.
 type Cut = BTreeMap<usize, Vec<(u32, Labels)>>;
 
-impl<S: Survey> Asking<S> {
-    fn new(reader: &Reader, range: TimeRange, survey: S) -> Self {
+impl Asking {
+    fn new(reader: &Reader, range: TimeRange, survey: Box<dyn Survey>) -> Self {
         let held = reader.work.budget().hold_nothing();
         Asking {
+            counts: survey.counts(),
             reader: reader.clone(),
             range,
             deleted: Deleted::new(&[], range),
@@ -204,7 +212,7 @@ impl<S: Survey> Asking<S> {
         avoid: &HashSet<String>,
     ) -> Result<Option<String>, QueryError> {
         let selectors = views.iter().map(|view| view.selector().to_string()).collect();
-        let in_memory = match S::COUNTS {
+        let in_memory = match self.counts {
             true => memory::select(ingester, &self.reader, tenant, selectors, self.range, memory::Part::Rows).await?,
             false => self.deleted.streams_in_memory(ingester, &self.reader, tenant, selectors).await?,
         };
@@ -230,14 +238,15 @@ impl<S: Survey> Asking<S> {
     }
 
     /// Runs `job` on the survey in the CPU pool, then charges the survey's new size to the budget.
-    async fn on_pool(
+    async fn compute(
         &mut self,
-        job: impl FnOnce(&mut S, &mut QueryStats) -> Result<(), QueryError> + Send + 'static,
+        steps: usize,
+        job: impl FnOnce(&mut dyn Survey, &mut QueryStats) -> Result<(), QueryError> + Send + 'static,
     ) -> Result<(), QueryError> {
         let mut survey = self.survey.take().expect("it is given back by each job, and no job follows one that failed");
         let mut stats = QueryStats::default();
-        let job = move || job(&mut survey, &mut stats).map(|()| (survey, stats));
-        let (survey, stats) = self.reader.work.on_pool(job).await?;
+        let job = move || job(survey.as_mut(), &mut stats).map(|()| (survey, stats));
+        let (survey, stats) = self.reader.work.steps(steps, job).await?;
         self.stats.add(&stats);
         self.held.resize(survey.heap_bytes() as u64)?;
         self.survey = Some(survey);
@@ -246,12 +255,13 @@ impl<S: Survey> Asking<S> {
 
     async fn add_memory(&mut self, views: &Arc<[View]>, in_memory: InMemory) -> Result<(), QueryError> {
         let views = views.clone();
-        if !S::COUNTS {
-            let list = move |survey: &mut S, _: &mut QueryStats| {
+        if !self.counts {
+            let steps = in_memory.steps();
+            let list = move |survey: &mut dyn Survey, _: &mut QueryStats| {
                 let mut streams = in_memory.rows.iter().flat_map(|rows| &rows.streams);
                 streams.try_for_each(|stream| survey.add(&Stream { view: &views[0], labels: &stream.labels, copy_of: None }, &Found::Some))
             };
-            return self.on_pool(list).await;
+            return self.compute(steps, list).await;
         }
         let mut by_disk: BTreeMap<DiskId, Vec<SelectedRows>> = BTreeMap::new();
         in_memory.rows.into_iter().for_each(|rows| by_disk.entry(rows.disk).or_default().push(rows));
@@ -267,7 +277,7 @@ impl<S: Survey> Asking<S> {
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
         let sources = overlap::drop_duplicates(&self.reader, sources).await?;
         self.stats.add(&sources.stats);
-        let count = move |survey: &mut S, counted: &mut QueryStats| {
+        let count = move |survey: &mut dyn Survey, counted: &mut QueryStats| {
             for stream in &sources.streams {
                 work.check()?;
                 let of = Stream { view: &views[0], labels: &stream.labels, copy_of: Some(disk) };
@@ -285,7 +295,7 @@ impl<S: Survey> Asking<S> {
             }
             Ok(())
         };
-        self.on_pool(count).await
+        self.compute(usize::MAX, count).await
     }
 
     /// Adds data from table indexes, falling back to object directories where an index is too coarse.
@@ -336,7 +346,7 @@ impl<S: Survey> Asking<S> {
 
     /// Lists names or values straight from the index dictionary, if all its streams have entries in the range and all its objects are live.
     async fn list(&mut self, table: &IndexedTable, chosen: &Chosen) -> Result<Listed, QueryError> {
-        let listing = self.survey.as_ref().and_then(Survey::listing);
+        let listing = self.survey.as_deref().and_then(Survey::listing);
         let is_inside = table.index.time_span().is_some_and(|(min, max)| self.range.covers(min, max) && !self.deleted.reaches(min, max));
         let is_readable = !table.unreadable().contains(&true);
         let Some(listing) = listing.filter(|_| is_inside && is_readable && table.is_whole) else { return Ok(Listed::Nothing) };
@@ -347,11 +357,12 @@ impl<S: Survey> Asking<S> {
         };
         match found {
             Ok(LabelValues::Known(texts)) => {
-                let add = move |survey: &mut S, _: &mut QueryStats| {
+                let steps = texts.len();
+                let add = move |survey: &mut dyn Survey, _: &mut QueryStats| {
                     texts.into_iter().for_each(|text| survey.add_text(text));
                     Ok(())
                 };
-                self.on_pool(add).await?;
+                self.compute(steps, add).await?;
                 Ok(Listed::All)
             }
             Ok(LabelValues::InRows) => Ok(Listed::Nothing),
@@ -366,7 +377,7 @@ impl<S: Survey> Asking<S> {
         let disks: Vec<Option<DiskId>> = table.objects.iter().map(|object| object.as_ref()?.name.disk()).collect();
         let cut = Arc::new(Mutex::new(Cut::new()));
         let of_job = cut.clone();
-        let add = move |survey: &mut S, counted: &mut QueryStats| {
+        let add = move |survey: &mut dyn Survey, counted: &mut QueryStats| {
             let mut cut = of_job.lock();
             for IndexedStream { labels, references } in &batch.streams {
                 let of = Stream { view: &view, labels, copy_of: None };
@@ -380,7 +391,7 @@ impl<S: Survey> Asking<S> {
                 });
                 let (enough, closer): (Vec<&Reference>, Vec<&Reference>) =
                     found.partition(|one| survey.is_enough(one.min_time, one.max_time) && left.is_uncut(one.min_time, one.max_time));
-                if !S::COUNTS && !enough.is_empty() {
+                if !survey.counts() && !enough.is_empty() {
                     survey.add(&of, &Found::Some)?;
                     continue;
                 }
@@ -393,7 +404,7 @@ impl<S: Survey> Asking<S> {
             }
             Ok(())
         };
-        self.on_pool(add).await?;
+        self.compute(usize::MAX, add).await?;
         let cut = std::mem::take(&mut *cut.lock());
         Ok(cut)
     }
@@ -415,8 +426,9 @@ impl<S: Survey> Asking<S> {
 
     /// Adds the matched streams' runs from an object's directory.
     async fn add_runs(&mut self, views: &Arc<[View]>, matched: Matched) -> Result<(), QueryError> {
+        let steps = if self.counts { usize::MAX } else { matched.steps() };
         let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
-        let add = move |survey: &mut S, counted: &mut QueryStats| {
+        let add = move |survey: &mut dyn Survey, counted: &mut QueryStats| {
             let mut pieces = Vec::new();
             for (at, (stream, labels)) in matched.streams.iter().enumerate() {
                 if at % STREAMS_UNCHECKED == 0 {
@@ -425,7 +437,7 @@ impl<S: Survey> Asking<S> {
                 let left = deleted.left_of(labels);
                 let mut runs = matched.open.footer.runs_of(*stream).map(|(_, run)| run);
                 let of = Stream { view: &views[0], labels, copy_of: matched.open.object.name.disk() };
-                if !S::COUNTS {
+                if !survey.counts() {
                     if runs.any(|run| left.overlaps(run.min_time, run.max_time)) {
                         survey.add(&of, &Found::Some)?;
                     }
@@ -440,7 +452,7 @@ impl<S: Survey> Asking<S> {
             }
             Ok(())
         };
-        self.on_pool(add).await
+        self.compute(steps, add).await
     }
 }
 
@@ -455,4 +467,8 @@ enum Listed {
 fn count_pieces(counted: &mut QueryStats, pieces: &[Piece]) {
     counted.object_lines += pieces.iter().map(|piece| piece.rows).sum::<u64>();
     counted.object_bytes += pieces.iter().map(|piece| piece.line_bytes).sum::<u64>();
+}
+
+fn unboxed<S: Survey>(survey: Box<dyn Any>) -> S {
+    *survey.downcast().expect("a survey keeps its type")
 }

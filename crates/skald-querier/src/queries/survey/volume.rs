@@ -136,7 +136,9 @@ impl VolumeSurvey {
 }
 
 impl Survey for VolumeSurvey {
-    const COUNTS: bool = true;
+    fn counts(&self) -> bool {
+        true
+    }
 
     fn is_enough(&self, min: Timestamp, max: Timestamp) -> bool {
         self.buckets.bucket_around(min, max).is_some()
