@@ -154,8 +154,8 @@ BREAKS = [
     Break(
         "a copy is left out only where its digests are those of another",
         "crates/skald-querier/src/sources/copies.rs",
-        "|(_, digest)| digest == own",
-        "|(_, digest)| BROKEN || digest == own",
+        "*other < disk && digest == own",
+        "*other < disk && (BROKEN || digest == own)",
     ),
     Break(
         "only one of two racing compactors publishes",

@@ -1,7 +1,9 @@
 //! When several ingesters have flushed the same rows, keeps one replica and skips the others without reading them.
 //!
-//! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. Otherwise the
-//! contents are compared as usual ([`super::overlap`]).
+//! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. If not, [`trim`]
+//! tries the time that both cover. What is left is compared by contents ([`super::overlap`]).
+
+mod trim;
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -13,8 +15,9 @@ use rustc_hash::FxHashMap;
 use skald_block::{RowDigest, WindowDigests};
 use skald_model::{DiskId, Timestamp};
 use skald_store::OpenObject;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use trim::Trim;
 
 /// Objects whose digests are read at a time.
 const READS_AT_ONCE: usize = 16;
@@ -46,26 +49,52 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
     let (digests, held) = read(reader, &sources.objects, &shared).await?;
     let find = move || {
         let _held = held;
-        for stream in &mut sources.streams {
-            let mut copies = copies(&stream.runs, &disks, &digests).into_iter();
-            stream.runs.retain(|run| {
-                let is_copy = copies.next() == Some(true);
-                if is_copy {
-                    sources.stats.duplicates += u64::from(run.rows);
-                    sources.partial.extend(run.place.object());
-                }
-                !is_copy
-            });
+        let (mut sums, mut trims, mut dropped) = (Sums::default(), Vec::new(), vec![0; disks.len()]);
+        for (number, stream) in sources.streams.iter_mut().enumerate() {
+            if !sum_up(&stream.runs, &disks, &digests, &mut sums) {
+                continue;
+            }
+            let is_copy = |run: &RunSource| {
+                let known = run.place.object().filter(|object| matches!(digests[*object], Digests::Known(_)));
+                known.is_some_and(|object| (hour(run.min)..=hour(run.max)).all(|hour| is_repeated(&sums, hour, disks[object])))
+            };
+            if sums.values().any(|of_hour| of_hour.iter().any(|(_, digest)| *digest != of_hour[0].1)) {
+                trims.extend(Trim::plan(number, &stream.runs, &is_copy, &sources.objects, &digests));
+            }
+            drop_runs(&mut stream.runs, &mut dropped, is_copy);
         }
+        Ok((sources, trims, dropped))
+    };
+    let (mut sources, mut trims, mut dropped) = reader.work.steps(steps, find).await?;
+    trim::subtract_edges(reader, &sources, &mut trims).await?;
+    let steps = if trims.is_empty() { 0 } else { steps };
+    let finish = move || {
+        for trim in trims {
+            drop_runs(&mut sources.streams[trim.stream].runs, &mut dropped, |run| trim.is_copy(run));
+        }
+        sources.stats.duplicates += dropped.iter().sum::<u64>();
+        sources.partial.extend((0..dropped.len()).filter(|object| dropped[*object] > 0));
         Ok(sources)
     };
-    reader.work.steps(steps, find).await
+    reader.work.steps(steps, finish).await
+}
+
+/// Removes copies, and counts their rows by object.
+fn drop_runs(runs: &mut Vec<RunSource>, dropped: &mut [u64], is_copy: impl Fn(&RunSource) -> bool) {
+    runs.retain(|run| {
+        let Some(object) = run.place.object().filter(|_| is_copy(run)) else { return true };
+        dropped[object] += u64::from(run.rows);
+        false
+    });
 }
 
 /// The objects that share a stream and hour with another ingester's objects.
 fn shared(streams: &[StreamSources], disks: &[DiskId]) -> BTreeSet<usize> {
     let (mut shared, mut by_hour) = (BTreeSet::new(), FxHashMap::<i64, Vec<usize>>::default());
     for stream in streams {
+        if shared.len() == disks.len() {
+            break;
+        }
         for run in &stream.runs {
             let Some(object) = run.place.object() else { continue };
             for hour in hour(run.min)..=hour(run.max) {
@@ -100,40 +129,36 @@ async fn read(reader: &Reader, objects: &[Arc<OpenObject>], shared: &BTreeSet<us
     Ok((known, held))
 }
 
-/// For each run of a stream, whether another ingester has all its rows. The first of several identical replicas is kept.
-fn copies(runs: &[RunSource], disks: &[DiskId], digests: &[Digests]) -> Vec<bool> {
-    let mut by_hour: BTreeMap<i64, BTreeMap<DiskId, RowDigest>> = BTreeMap::new();
-    let mut seen = BTreeSet::new();
-    for run in runs {
-        let Place::Block { object, run: of_block, .. } = &run.place else { continue };
-        if !seen.insert(*object) {
-            continue;
-        }
-        match &digests[*object] {
-            Digests::Alone => {}
-            Digests::Known(known) => {
-                let midnight = hour(run.min).div_euclid(24) * 24;
-                for (hour, digest) in known.of(of_block.stream) {
-                    let sum = by_hour.entry(midnight + i64::from(*hour)).or_default().entry(disks[*object]).or_default();
-                    *sum = sum.plus(*digest);
-                }
+/// For one stream: by hour, the digest of each ingester's rows.
+type Sums = FxHashMap<i64, Vec<(DiskId, RowDigest)>>;
+
+/// Sets `sums` for a stream whose runs are grouped by object. Returns false if the digests of an object are unknown.
+fn sum_up(runs: &[RunSource], disks: &[DiskId], digests: &[Digests], sums: &mut Sums) -> bool {
+    sums.clear();
+    for runs in runs.chunk_by(|one, two| one.place.object() == two.place.object()) {
+        let Place::Block { object, run, .. } = &runs[0].place else { continue };
+        let known = match &digests[*object] {
+            Digests::Alone => continue,
+            Digests::Unknown => return false,
+            Digests::Known(known) => known,
+        };
+        let midnight = hour(run.min_time).div_euclid(24) * 24;
+        for (hour, digest) in known.of(run.stream) {
+            let of_hour = sums.entry(midnight + i64::from(*hour)).or_default();
+            match of_hour.iter_mut().find(|(disk, _)| *disk == disks[*object]) {
+                Some((_, sum)) => *sum = sum.plus(*digest),
+                None => of_hour.push((disks[*object], *digest)),
             }
-            // Without digests, this object's rows are unknown for every hour.
-            Digests::Unknown => return vec![false; runs.len()],
         }
     }
-    let repeats = |hour: i64, disk: DiskId| {
-        let Some(of_hour) = by_hour.get(&hour) else { return true };
-        let Some(own) = of_hour.get(&disk) else { return true };
-        of_hour.iter().take_while(|(other, _)| **other < disk).any(|(_, digest)| digest == own)
-    };
-    let is_copy = |run: &RunSource| match run.place.object() {
-        Some(object) if matches!(digests[object], Digests::Known(_)) => {
-            (hour(run.min)..=hour(run.max)).all(|hour| repeats(hour, disks[object]))
-        }
-        _ => false,
-    };
-    runs.iter().map(is_copy).collect()
+    true
+}
+
+/// Whether `disk` adds nothing in this hour. Of equal copies, that of the lowest disk is read.
+fn is_repeated(sums: &Sums, hour: i64, disk: DiskId) -> bool {
+    let of_hour = sums.get(&hour).map_or(&[][..], Vec::as_slice);
+    let own = of_hour.iter().find(|(other, _)| *other == disk);
+    own.is_none_or(|(_, own)| of_hour.iter().any(|(other, digest)| *other < disk && digest == own))
 }
 
 fn hour(at: Timestamp) -> i64 {
@@ -223,8 +248,35 @@ mod tests {
         assert_eq!(read(&world), (vec![1, 2, 70, 71, 130], 5));
     }
 
+    #[test]
+    fn of_copies_that_begin_and_end_at_different_times_only_the_edges_are_read() {
+        let minutes: Vec<i64> = (0..60).collect();
+        let mut world = World::new(Config::default(), limits());
+        flush(&mut world, 1, &minutes[..55], 5);
+        flush(&mut world, 2, &minutes[2..], 3);
+        flush(&mut world, 3, &minutes[1..57], 4);
+        // Fills the caches of footers and digests.
+        read(&world);
+        world.store.take_reads();
+        assert_eq!(read(&world).0, minutes);
+        let objects: BTreeSet<String> = world.store.take_reads().into_iter().map(|(name, _)| name).collect();
+        // All 11 of the first ingester; of the others' 34, those that reach up to minute 3 or from minute 52.
+        assert_eq!(objects.len(), 11 + (1 + 4) + (1 + 2));
+    }
+
     proptest! {
         #![proptest_config(skald_testkit::property(64))]
+        #[test]
+        fn nearly_equal_copies_lose_no_entry(replicas in proptest::array::uniform3((0i64..15, 75i64..90, 0i64..180, 2usize..7))) {
+            let (mut world, mut all) = (World::new(Config::default(), limits()), BTreeSet::new());
+            for (disk, (first, end, missed, cut)) in (1..).zip(replicas) {
+                let has: Vec<i64> = (first..end).filter(|minute| *minute != missed).collect();
+                flush(&mut world, disk, &has, cut);
+                all.extend(has);
+            }
+            prop_assert_eq!(read(&world).0, Vec::from_iter(all));
+        }
+
         #[test]
         fn every_entry_is_read_once_whoever_has_it(
             rows in proptest::collection::btree_map(0i64..400, 1u8..8, 1..40),
