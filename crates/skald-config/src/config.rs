@@ -387,7 +387,8 @@ impl Config {
         self.storage.upload_target_size.0.saturating_add(self.storage.upload_target_size.0 / 2)
     }
 
-    /// Bytes from which on a data object is not merged any more. Merging holds twice as many in memory, and four times as many with a remote store.
+    /// Size at which a data object is no longer merged. Merging holds twice that in memory, four times with a remote store, and up to eight
+    /// times in a cluster.
     pub fn merged_size(&self) -> u64 {
         (self.memory_limit.0 / 32).min(64 << 20)
     }

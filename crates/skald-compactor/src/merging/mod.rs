@@ -1,12 +1,14 @@
 //! Merges small objects into large ones.
 
+mod copies;
 mod plan;
 
 use crate::build::build_index_of;
 use crate::removals::Removals;
 use crate::{BuildError, Compactor};
+use copies::{Elsewhere, OneCopy};
 use plan::{Rules, gains_from_columns, plan};
-use skald_block::WriterOptions;
+use skald_block::{Sieve, WriterOptions};
 use skald_deletes::{Cleaner, DeletesError, Progress};
 use skald_model::Day;
 use skald_runtime::chain;
@@ -116,13 +118,14 @@ impl Compactor {
             return Ok(false);
         }
         let started = self.seams.clock.monotonic();
-        let mut merges = Vec::with_capacity(groups.len());
         // If the requests cannot be read, merge without applying them. Retention logs the error.
         let in_force = self.deletes.in_force().await.unwrap_or_default();
         let removals = Removals::new(id, &in_force, self.due_deletes(&in_force, &id.tenant), Arc::default());
+        let mut merges = Vec::with_capacity(groups.len());
         for sources in groups {
-            if let Some(merged) = self.join(&sources, removals.cleaner()).await? {
-                merges.push(self.put(sources, merged, Reason::Merge).await?);
+            let sieve = OneCopy { elsewhere: self.elsewhere(&table, &merges, &sources).await?, inner: removals.cleaner() };
+            if let Some(Merged { object, hashes, sieve }) = self.join(&sources, sieve).await? {
+                merges.push(self.put(sources, Merged { object, hashes, sieve: sieve.inner }, Reason::Merge).await?);
             }
         }
         if merges.is_empty() {
@@ -141,10 +144,21 @@ impl Compactor {
         Ok(true)
     }
 
+    /// With replication, the entries of `sources` that other merged objects have once `merges` are published. The manifest is published
+    /// on top of `table` or not at all, so those objects are live then.
+    async fn elsewhere(&self, table: &Table, merges: &[Merge], sources: &[Arc<DataObject>]) -> Result<Elsewhere, MergeError> {
+        if !self.has_copies {
+            return Ok(Elsewhere::default());
+        }
+        let is_other = |object: &DataObject| !object.name.is_incoming() && sources.iter().all(|source| source.id() != object.id());
+        let others = live_after(table, merges, is_other);
+        Ok(Elsewhere::find(&self.catalog, self.seams.cpu.as_ref(), sources, &others, 2 * self.config.merged_size()).await?)
+    }
+
     /// Replaces the sources with the merged objects and returns the manifest number.
     pub(crate) async fn publish(&self, table: &Table, merges: &[Merge], removals: &Removals) -> Result<u64, Failure> {
         self.check_sources(&table.id, merges).await?;
-        let considered = considered(table, merges, |object| self.catalog.is_stored(object));
+        let considered = live_after(table, merges, |object| self.catalog.is_stored(object));
         let built = build_index_of(&self.catalog, table, considered, self.seams.cpu.as_ref()).await?;
         if !removals.is_nothing() && !removals.is_allowed_by(&*self.deletes.read().await?) {
             return Err(Failure::Revoked);
@@ -171,10 +185,10 @@ impl Compactor {
         Ok(Merge { sources, merged, step, is_undoable: false })
     }
 
-    /// Merges `sources` through `cleaner`. Returns `None` if a source is unreadable; later merges skip that object.
-    pub(crate) async fn join(&self, sources: &[Arc<DataObject>], cleaner: Cleaner) -> Result<Option<Merged<Cleaner>>, Failure> {
+    /// Merges `sources` through `sieve`. Returns `None` if a source is unreadable; later merges skip that object.
+    pub(crate) async fn join<S: Sieve + 'static>(&self, sources: &[Arc<DataObject>], sieve: S) -> Result<Option<Merged<S>>, Failure> {
         let options = WriterOptions { columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
-        match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, cleaner).await {
+        match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, sieve).await {
             Ok(joined) => Ok(Some(joined)),
             Err(error) if error.culprit().is_some() => {
                 self.left_alone.lock().extend(error.culprit().map(str::to_owned));
@@ -187,9 +201,9 @@ impl Compactor {
     }
 }
 
-/// The objects that the next index covers.
-fn considered(table: &Table, merges: &[Merge], is_stored: impl Fn(&DataObject) -> bool) -> Vec<Arc<DataObject>> {
+/// The results of `merges`, and the wanted objects that they leave in the table.
+fn live_after(table: &Table, merges: &[Merge], is_wanted: impl Fn(&DataObject) -> bool) -> Vec<Arc<DataObject>> {
     let sources: HashSet<u64> = merges.iter().flat_map(|merge| &merge.sources).map(|source| source.id()).collect();
-    let stay = table.objects.iter().filter(|object| !sources.contains(&object.id()) && is_stored(object));
+    let stay = table.objects.iter().filter(|object| !sources.contains(&object.id()) && is_wanted(object));
     stay.chain(merges.iter().filter_map(|merge| merge.merged.as_ref())).cloned().collect()
 }

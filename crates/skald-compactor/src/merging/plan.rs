@@ -34,7 +34,7 @@ pub(super) struct Rules<M> {
 /// two are merged.
 ///
 /// Only neighbours in the table are merged, so entries with equal timestamps keep their order. With replication, objects are grouped by
-/// time once all copies are stored, so that merging leaves one copy.
+/// time once all copies are stored, so that most copies meet in one merge.
 pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -> Vec<Vec<Arc<DataObject>>> {
     let Rules { may_merge, target, makes_columns, is_over, settled } = rules;
     let mut classes: BTreeMap<&str, Vec<&Arc<DataObject>>> = BTreeMap::new();
@@ -54,10 +54,11 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
         for side_by_side in objects.chunk_by(|one, two| is_small(one) && is_small(two)) {
             let sizes: Vec<u64> = side_by_side.iter().map(|object| size(object)).collect();
             let mut cuts = cut(&sizes, *target, *is_over);
-            // An object that will never merge with a neighbour is made columnar on its own.
+            // An object that will never merge with a neighbour is rewritten alone, to get columns or to lose its copies.
             let last = sizes.len() - 1;
             let stays_alone = (*is_over || sizes[last] >= *target) && cuts.last().is_none_or(|group| group.end <= last);
-            cuts.extend((stays_alone && shrinks(side_by_side[last]) && may_merge(side_by_side[last])).then_some(last..last + 1));
+            let gains = shrinks(side_by_side[last]) || settled.is_some() && side_by_side[last].name.is_incoming();
+            cuts.extend((stays_alone && gains && may_merge(side_by_side[last])).then_some(last..last + 1));
             groups.extend(cuts.into_iter().map(|group| side_by_side[group].iter().copied().cloned().collect()));
         }
     }
