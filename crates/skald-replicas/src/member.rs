@@ -4,6 +4,7 @@ use crate::Views;
 use async_trait::async_trait;
 use bytes::Bytes;
 use skald_model::{DiskId, TenantId};
+use skald_ring::MemberState;
 use skald_rpc::{
     Durability, Ingester, Placement, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, TailError, TailRequest,
     TailStream,
@@ -36,6 +37,10 @@ impl Ingester for InRing {
         {
             return Err(PushError::Unavailable(format!("view {view} of the ring, by which the push was sent, is too old")));
         }
+        // It may have left already, and restarted without hearing so. Queriers would not ask it for these entries.
+        if self.views.view().state_of(self.disk) == Some(MemberState::Leaving) {
+            return Err(PushError::Unavailable("the ingester is leaving the ring".to_owned()));
+        }
         self.ingester.push(tenant, batch).await
     }
 
@@ -62,10 +67,10 @@ mod tests {
     use super::*;
     use crate::testing::{Cluster, members, stream, tenant};
     use skald_model::TimeRange;
-    use skald_ring::{MemberState, View};
+    use skald_ring::View;
 
     #[test]
-    fn a_push_that_counts_on_a_lost_disk_is_refused() {
+    fn a_push_that_counts_on_a_lost_disk_or_reaches_a_leaving_one_is_refused() {
         let cluster = Cluster::new(3);
         let (_identity, known) = watch::channel(DiskId(1));
         let ingester = InRing::new(cluster.nodes[0].clone(), DiskId(1), known, cluster.ring.clone());
@@ -81,7 +86,12 @@ mod tests {
         cluster.ring.set(View::new(2, 3, lost));
         assert!(push(1, &[1, 3]).is_ok());
         assert_eq!(push(1, &[1, 2]), Err("view 1 of the ring, by which the push was sent, is too old".to_owned()));
+        let mut leaving = members(3);
+        leaving[0].state = MemberState::Leaving;
+        cluster.ring.set(View::new(3, 3, leaving));
+        assert_eq!(push(1, &[1, 3]), Err("the ingester is leaving the ring".to_owned()));
     }
+
     #[test]
     fn an_ingester_whose_disk_is_lost_answers_nothing() {
         let cluster = Cluster::new(3);

@@ -191,7 +191,7 @@ impl Following {
         };
         let events = once(open).flat_map(|opened| match opened {
             Ok((stream, after_gap)) => once(ready(Event::Begun { after_gap })).chain(events(stream)).boxed(),
-            // It was said when it broke off that it is away.
+            // The failure was already reported when its stream broke.
             Err(_) => once(ready(Event::Ended)).boxed(),
         });
         self.add(disk, events.boxed());
@@ -246,7 +246,7 @@ impl Following {
             Event::Batch(batch) => return Some(batch),
             Event::Broken(error) => warn!(tenant = %self.wanted.tenant, %disk, %error, "the stream of an ingester broke off"),
             Event::Ended if !self.view.has_disk(disk) => (followed.source, followed.gap) = (Source::Gone, GAP_TICKS),
-            // Who joins has acknowledged nothing yet.
+            // A joining member has acknowledged nothing yet.
             Event::Ended if followed.source == Source::New && followed.member.state == MemberState::Joining => self.open(disk, JOINS_SOON),
             Event::Ended => {
                 followed.source = Source::Silent;

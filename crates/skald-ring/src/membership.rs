@@ -160,6 +160,9 @@ impl Task {
             if let Err(error) = self.save().await {
                 warn!(%error, "cannot save the ring");
             }
+            if self.me.aim == Aim::Leave && !self.has_saved_leaving() {
+                self.me.aim = Aim::Drain;
+            }
             match self.tell().await {
                 Ok(true) if self.me.aim == Aim::Leave => break,
                 Ok(_) => {}
@@ -175,6 +178,12 @@ impl Task {
         }
         let _ = self.presence.end(&self.ring).await;
         end.send_replace(true);
+    }
+
+    /// Whether a restart would refuse pushes, even without etcd. Only then may the member drop out of the ring.
+    fn has_saved_leaving(&self) -> bool {
+        let view = self.ring.view();
+        view.number <= self.saved_number && view.state_of(self.me.disk) != Some(crate::MemberState::Active)
     }
 
     /// Persists the state that must be on disk before it is announced.

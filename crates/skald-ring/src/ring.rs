@@ -42,7 +42,7 @@ struct State {
     known: Known,
     /// Counts watch restarts. Reads from before a restart are discarded, because a restored store has lower revisions.
     watch: u64,
-    /// The view in force is that of an earlier process, which was no member: any working ring that etcd has goes before it.
+    /// The current view was saved by an earlier non-member process, so any working ring in etcd takes precedence.
     is_kept: bool,
     doubt: Doubt,
 }

@@ -1,6 +1,6 @@
-use crate::Member;
 use crate::claims::Claims;
 use crate::member::Zone;
+use crate::{Member, MemberState};
 use serde::{Deserialize, Serialize};
 use skald_model::DiskId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,6 +152,10 @@ impl View {
     /// fewer zones than a quorum.
     pub fn is_complete(&self, missing: &[&str]) -> bool {
         !self.is_contested && self.can_lack(|member| member.is_lost() || missing.contains(&member.id.as_str()))
+    }
+
+    pub fn state_of(&self, disk: DiskId) -> Option<MemberState> {
+        self.members.iter().find(|member| member.disk == disk).map(|member| member.state)
     }
 
     /// Whether the missing members span fewer zones than a quorum, in the current and all earlier layouts.

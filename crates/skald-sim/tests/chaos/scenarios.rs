@@ -264,3 +264,25 @@ fn a_restarted_querier_finds_only_a_new_ingester_in_an_emptied_etcd() {
         stage.ask().await;
     });
 }
+
+#[test]
+fn an_ingester_that_left_returns_without_etcd_to_a_distributor_with_the_old_ring() {
+    // It matters for the one of the zone that owns the stream.
+    for leaver in 0..2 {
+        play(async |stage, [a, b, c]| {
+            let [d] = stage.join([("d", "z0")]).await;
+            let leaver = [&a, &d][leaver];
+            [&stage.front, &b].iter().for_each(|machine| machine.cut_off_etcd(true));
+            leaver.stop(true).await;
+            leaver.cut_off_etcd(true);
+            leaver.start();
+            stage.cluster.sleep(SETTLES).await;
+            stage.hide(&[&c]);
+            stage.push().await;
+            stage.front.cut_off_etcd(false);
+            stage.cluster.sleep(SETTLES).await;
+            stage.hide(&[&b]);
+            stage.ask().await;
+        });
+    }
+}
