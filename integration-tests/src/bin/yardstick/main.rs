@@ -6,6 +6,7 @@ mod corpus;
 mod questions;
 mod rules;
 mod samples;
+mod scaling;
 mod server;
 
 use clap::Parser;
@@ -56,7 +57,10 @@ struct Args {
     /// Instead of the questions, measure the evaluation of this many alerting rules.
     #[arg(long, conflicts_with_all = ["victoria_logs", "cluster"])]
     rules: Option<usize>,
-    /// Their interval in seconds, and how long they are measured.
+    /// Instead of the questions, compare the scan throughput of two queriers with that of one, on a core each. Needs `taskset`.
+    #[arg(long, conflicts_with_all = ["victoria_logs", "cluster", "rules"])]
+    scaling: bool,
+    /// The rules' interval in seconds, and how long they are measured.
     #[arg(long, default_value_t = 60, requires = "rules")]
     rule_interval: u64,
     /// First of the two ports of the loopback interface that are listened on.
@@ -84,6 +88,9 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
     }
     let end = if args.merged { now_ns() / DAY_NS * DAY_NS - DAY_NS / 4 } else { now_ns() };
     let corpus = Corpus::new(&args.logs, args.megabytes * 1_000_000, end)?;
+    if args.scaling {
+        return scaling::measure(&corpus, args);
+    }
     let temporary = tempfile::tempdir()?;
     let folder = args.keep.as_deref().unwrap_or(temporary.path());
     let mut servers = vec![Server::skald(args, &folder.join("skald"))?];
@@ -144,7 +151,7 @@ fn ask(args: &Args, servers: &[Server], corpus: &Corpus) -> Result<(), Box<dyn E
         let cells = times.iter_mut().zip(&answers).map(|(times, answer)| {
             times.sort_by(f64::total_cmp);
             let median = times.get(times.len() / 2);
-            median.map_or(" – |".to_owned(), |median| format!(" {median:.1} ({:.1}), {answer} |", times[0]))
+            median.map_or(" – |".to_owned(), |median| format!(" {median:.2} ({:.2}), {answer} |", times[0]))
         });
         println!("| {} |{}", question.name, cells.collect::<String>());
     }

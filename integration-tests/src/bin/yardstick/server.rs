@@ -102,6 +102,14 @@ impl Server {
         })
     }
 
+    /// Empty unless this is a cluster.
+    pub fn queriers(&mut self) -> &mut [integration_tests::Server] {
+        match &mut self.processes {
+            Processes::One { .. } => &mut [],
+            Processes::Cluster(cluster) => &mut cluster.queriers,
+        }
+    }
+
     /// Names and numbers of all processes.
     fn processes(&self) -> Vec<(String, u32)> {
         match &self.processes {
