@@ -199,6 +199,12 @@ BREAKS = [
         "|left| left / 2",
         "|left| if BROKEN { left } else { left / 2 }",
     ),
+    Break(
+        "an ingester that is leaving refuses pushes, also after a restart",
+        "crates/skald-replicas/src/member.rs",
+        "== Some(MemberState::Leaving)",
+        "== Some(MemberState::Leaving) && !BROKEN",
+    ),
 ]
 
 
