@@ -431,9 +431,15 @@ fn compactors_that_fight_and_die_lose_nothing() {
         merged
     };
     let rounds: usize = std::env::var("SKALD_FIGHT_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(8);
-    let merged: f64 = (0..rounds).map(|_| round(300)).sum();
-    // On a busy machine, all of them may have died before they finished a merge.
-    until("a compactor has merged objects", || (merged > 0.0 || round(3000) > 0.0).then_some(()));
+    // Lifetimes follow the time that a merge takes, so that kills hit all of its steps on any machine.
+    let (mut life_max_ms, mut played, mut with_merges) = (500, 0, 0);
+    while played < rounds || with_merges == 0 {
+        let has_merged = round(life_max_ms) > 0.0;
+        life_max_ms = if has_merged { life_max_ms * 2 / 3 + 1 } else { life_max_ms * 3 / 2 + 1 };
+        (played, with_merges) = (played + 1, with_merges + usize::from(has_merged));
+        assert!(life_max_ms < 120_000, "the compactors merge nothing");
+    }
+    println!("{with_merges} of {played} rounds finished a merge; {} lines", pushed.len());
     restart_cold(&mut server);
     assert_eq!(lines(&server, "fight", start), pushed);
 }
