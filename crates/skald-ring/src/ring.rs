@@ -2,7 +2,7 @@ use crate::known::{DELETES, Known, Role, Unreadable, VIEW};
 use crate::orphaned::Doubt;
 use crate::records::{Change, Expected, Records, RecordsError};
 use crate::view::MAX_COPIES;
-use crate::{Member, MemberState, View, rules};
+use crate::{Member, View, rules};
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use skald_model::seam::Seams;
@@ -345,7 +345,7 @@ impl Ring {
     fn install(&self, state: &mut State) {
         let (known, current) = (&state.known, self.view());
         // A new ingester may be the first to reach an emptied etcd. Its ring does not show that the former members are gone.
-        let is_working = known.view.iter().flat_map(|view| &view.members).any(|member| member.state != MemberState::Joining);
+        let is_working = known.view.as_deref().is_some_and(View::is_working);
         let is_over = state.doubt.is_orphaned(known, &current) || (state.is_kept && is_working && !known.includes(current.name()));
         if is_over && known.view.is_some() {
             warn!(

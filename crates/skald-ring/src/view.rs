@@ -151,7 +151,13 @@ impl View {
     /// Whether responses from all members except `missing` contain every acknowledged entry. They do if the missing and lost members span
     /// fewer zones than a quorum.
     pub fn is_complete(&self, missing: &[&str]) -> bool {
-        !self.is_contested && self.can_lack(|member| member.is_lost() || missing.contains(&member.id.as_str()))
+        // A new ingester may be the first to reach an emptied etcd, and then knows nothing of the others.
+        self.is_working() && !self.is_contested && self.can_lack(|member| member.is_lost() || missing.contains(&member.id.as_str()))
+    }
+
+    /// Whether any member has got past joining.
+    pub(crate) fn is_working(&self) -> bool {
+        self.members.iter().any(|member| member.state != MemberState::Joining)
     }
 
     pub fn state_of(&self, disk: DiskId) -> Option<MemberState> {

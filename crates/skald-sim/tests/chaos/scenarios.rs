@@ -266,6 +266,18 @@ fn a_restarted_querier_finds_only_a_new_ingester_in_an_emptied_etcd() {
 }
 
 #[test]
+fn a_new_querier_finds_only_a_new_ingester_in_an_emptied_etcd() {
+    play(async |stage, old| {
+        assert!(stage.push().await);
+        old.iter().for_each(|ingester| ingester.cut_off_etcd(true));
+        stage.kill(&[&stage.front]).await;
+        stage.cluster.records.empty();
+        stage.join([("d", "z0")]).await;
+        stage.ask_new_querier().await;
+    });
+}
+
+#[test]
 fn an_ingester_that_left_returns_without_etcd_to_a_distributor_with_the_old_ring() {
     // It matters for the one of the zone that owns the stream.
     for leaver in 0..2 {
