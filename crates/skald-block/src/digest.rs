@@ -18,12 +18,6 @@ impl RowDigest {
     pub fn plus(self, other: RowDigest) -> RowDigest {
         RowDigest { count: self.count + other.count, sum: self.sum.wrapping_add(other.sum) }
     }
-
-    /// The digest of this set without its subset `part`.
-    #[must_use]
-    pub fn minus(self, part: RowDigest) -> RowDigest {
-        RowDigest { count: self.count.wrapping_sub(part.count), sum: self.sum.wrapping_sub(part.sum) }
-    }
 }
 
 /// Digests entries of one tenant. The tenant is the key, so that equal lines of two tenants have different hashes.

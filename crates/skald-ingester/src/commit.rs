@@ -7,6 +7,7 @@ use crate::settings::Settings;
 use crate::shared::Shared;
 use crate::stream::StreamRegistry;
 use crate::tail::Tails;
+use crate::tallies::TallyBook;
 use futures::channel::oneshot;
 use futures::future::select;
 use skald_config::TenantLimits;
@@ -53,6 +54,7 @@ pub(crate) enum Command {
 pub(crate) struct Committer {
     pub(crate) shared: Arc<Shared>,
     pub(crate) tails: Arc<Tails>,
+    pub(crate) tallies: Option<Arc<TallyBook>>,
     pub(crate) wal: Arc<Wal>,
     pub(crate) limits: Arc<dyn TenantLimits>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -138,6 +140,9 @@ impl Committer {
             joined.append(&mut memtable.append(&push.tenant, labels, rows.clone()));
             self.metrics.appended_rows.inc_by(rows.len() as u64);
             self.metrics.appended_bytes.inc_by(*bytes as u64);
+        }
+        if let Some(tallies) = &self.tallies {
+            tallies.add(&push.tenant, push.streams.iter().map(|pending| &pending.stream), memtable.at().generation, now);
         }
         self.tails.publish(&push.tenant, push.streams.iter().map(|pending| &pending.stream));
         let result = if refusals.is_empty() { Ok(()) } else { Err(PushError::Refused(refusals)) };
@@ -292,6 +297,7 @@ impl Committer {
             // A little jitter keeps the ingesters of a cluster from sweeping at one instant.
             self.last_sweep = now + Duration::from_millis(self.random.next_u64() % 1000);
             self.registry.sweep(now);
+            self.tallies.iter().for_each(|tallies| tallies.sweep(now));
         }
         let (known, active) = self.registry.counts();
         self.metrics.memory_streams.set(known as i64);

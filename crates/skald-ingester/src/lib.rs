@@ -11,6 +11,7 @@
 //! - The flusher (`flush`) writes the data objects of sealed memtables, publishes them in the catalogue, deletes the WAL directory, and
 //!   drops the memtable last. `lent` counts the chunks that queries still hold.
 //! - `tail` passes rows to live tails once they are durable and readable.
+//! - `tallies` keeps digests by which the replicas of a cluster are compared.
 //! - `recovery` replays the WAL into sealed memtables at startup.
 
 mod commit;
@@ -27,6 +28,7 @@ mod settings;
 mod shared;
 mod stream;
 mod tail;
+mod tallies;
 
 pub use http::AfterFlush;
 pub use metrics::Metrics;

@@ -11,6 +11,7 @@ use crate::settings::Settings;
 use crate::shared::{OnFullDisk, Shared};
 use crate::stream::StreamRegistry;
 use crate::tail::Tails;
+use crate::tallies::{Snapshot, TallyBook};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::channel::oneshot;
@@ -22,8 +23,8 @@ use skald_logql::exec::{LineFilters, Selector, Selectors};
 use skald_model::seam::{Seams, run_on_pool, run_steps};
 use skald_model::{DiskId, ErrorKind, Generation, TenantId};
 use skald_rpc::{
-    Covered, Durability, FlushedObject, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, SelectedRows, TailError,
-    TailRequest, TailStream,
+    Covered, Durability, FlushedObject, PushBatch, PushError, ReadFailure, Replication, SelectError, SelectRequest, Selected, SelectedRows,
+    TailError, TailRequest, TailStream,
 };
 use skald_runtime::chain;
 use skald_store::Catalog;
@@ -42,6 +43,9 @@ const QUEUE_LEN_MAX: usize = 4096;
 const QUEUE_WAIT: Duration = Duration::from_millis(10);
 /// How often ages and free space are checked.
 const TICK: Duration = Duration::from_secs(1);
+/// Bytes of the memory budget for each tallied hour of a stream, which takes about a tenth of that.
+const BUDGET_PER_TALLY: u64 = 1024;
+
 /// Dependencies of an ingester.
 pub struct Parts {
     pub seams: Seams,
@@ -53,6 +57,8 @@ pub struct Parts {
     pub disk_id: DiskId,
     /// The disk id used in data object names. Equal to `disk_id` unless the ring knows the disk by another id.
     pub known_as: DiskId,
+    /// Whether other ingesters get the same pushes.
+    pub is_replica: bool,
     pub metrics: Metrics,
     /// Called with the reason for a fatal failure. The process should then stop, so that the WAL is replayed.
     pub on_failure: OnFailure,
@@ -73,6 +79,7 @@ struct Inner {
     known_as: DiskId,
     shared: Arc<Shared>,
     tails: Arc<Tails>,
+    tallies: Option<Arc<TallyBook>>,
     catalog: Arc<Catalog>,
     commands: Sender<Command>,
     flusher: Arc<Flusher>,
@@ -100,13 +107,14 @@ impl Ingester {
     /// # Errors
     /// When the WAL directory cannot be used.
     pub fn open(parts: Parts) -> Result<(Self, Vec<SealedGeneration>), RecoveryError> {
-        let Parts { seams, config, limits, catalog, disk_id, known_as, metrics, on_failure, on_full_disk } = parts;
+        let Parts { seams, config, limits, catalog, disk_id, known_as, is_replica, metrics, on_failure, on_full_disk } = parts;
         let (wal, found) = recovery::open_wal(&seams, &config, disk_id, catalog.last_generation(known_as))?;
         let wal = Arc::new(wal);
         let settings = Settings::of(&config);
         metrics.memory_bytes_limit.set(settings.memory_budget as i64);
         let shared = Arc::new(Shared::new(seams.disk.clone(), metrics.clone(), on_full_disk));
         let tails = Arc::new(Tails::new(metrics.clone()));
+        let tallies = is_replica.then(|| Arc::new(TallyBook::new((settings.memory_budget / BUDGET_PER_TALLY) as usize)));
         let (commands, inbox) = tokio::sync::mpsc::channel(QUEUE_LEN_MAX);
         let flusher =
             Arc::new(Flusher::new(shared.clone(), wal.clone(), catalog.clone(), known_as, seams.clone(), metrics.clone(), &settings));
@@ -114,6 +122,7 @@ impl Ingester {
         let committer = Committer {
             shared: shared.clone(),
             tails: tails.clone(),
+            tallies: tallies.clone(),
             wal,
             limits,
             clock: seams.clock.clone(),
@@ -131,6 +140,7 @@ impl Ingester {
             known_as,
             shared,
             tails,
+            tallies,
             catalog,
             commands,
             flusher,
@@ -286,16 +296,20 @@ impl skald_rpc::Ingester for Ingester {
         if *self.inner.state.lock() == State::Replaying {
             return Err(SelectError::Unavailable("Ingester not ready: replaying the write-ahead log".to_owned()));
         }
+        let book = self.inner.tallies.as_ref().filter(|_| matches!(request.replication, Replication::Tally { .. }));
+        let tallied = book.and_then(|book| book.snapshot(tenant, self.inner.seams.clock.monotonic()));
         // Read memory first. Rows flushed in between then appear in both places, and their generation identifies the copy.
         let (memtables, tenant) = (self.inner.shared.memtables(), tenant.clone());
         let generations = memtables.iter().filter(|memtable| memtable.covers_objects()).map(|memtable| memtable.at()).collect();
-        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
+        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, room: _, time_left, replies: _ } =
+            request;
         let (objects, reaches_back) = match with_objects {
             true => self.inner.catalog.flushed_lately(&tenant, range),
             false => (Vec::new(), Duration::MAX),
         };
-        let streams = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
-        let steps = if Selectors::are_at_hand(&selectors) && (line_filters.is_empty() || streams == 0) { streams } else { usize::MAX };
+        let streams: usize = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
+        let steps = streams + tallied.as_ref().map_or(0, Snapshot::stream_count);
+        let steps = if Selectors::are_at_hand(&selectors) && (line_filters.is_empty() || streams == 0) { steps } else { usize::MAX };
         let disk = self.inner.known_as;
         let select = move || {
             let selectors = Selectors::parse(&selectors)?;
@@ -303,8 +317,11 @@ impl skald_rpc::Ingester for Ingester {
                 let streams = memtable.select(&tenant, &selectors, range, labels_only);
                 SelectedRows { disk, generation: memtable.at(), streams }
             };
-            let filters = (!line_filters.is_empty() && streams > 0 && !labels_only).then(|| LineFilters::parse(&line_filters));
-            Ok((memtables.iter().map(of).collect::<Vec<_>>(), filters))
+            let mut rows: Vec<SelectedRows> = memtables.iter().map(of).collect();
+            let mut tallies = tallied.map(|tallied| tallied.select(&selectors, range));
+            replication.apply(&mut rows, tallies.as_mut());
+            let has_rows = !labels_only && rows.iter().any(|rows| !rows.streams.is_empty());
+            Ok((rows, tallies, (has_rows && !line_filters.is_empty()).then(|| LineFilters::parse(&line_filters))))
         };
         let clock = &self.inner.seams.clock;
         let out_of_time = async {
@@ -319,12 +336,13 @@ impl skald_rpc::Ingester for Ingester {
             () = out_of_time => return Err(SelectError::TimedOut),
         };
         let rows = selected.map_err(|stopped| SelectError::Unavailable(stopped.to_string()))?;
-        let rows = match rows.map_err(|error: ParseError| SelectError::Selector(error.to_string()))? {
-            (rows, Some(filters)) => filtered(rows, filters, self.inner.seams.cpu.clone()),
-            (rows, None) => stream::iter(rows).map(Ok).boxed(),
+        let (rows, tallies, filters) = rows.map_err(|error: ParseError| SelectError::Selector(error.to_string()))?;
+        let rows = match filters {
+            Some(filters) => filtered(rows, filters, self.inner.seams.cpu.clone()),
+            None => stream::iter(rows).map(Ok).boxed(),
         };
         let objects = objects.into_iter().map(|(name, size, is_stored)| FlushedObject { name, size, is_stored }).collect();
-        let covered = vec![Covered { disk: self.inner.known_as, generations, objects, reaches_back }];
+        let covered = vec![Covered { disk: self.inner.known_as, generations, objects, reaches_back, tallies, copies: None }];
         Ok(Selected { covered, missing: Vec::new(), rows })
     }
 
@@ -395,6 +413,7 @@ mod tests {
             catalog: Arc::new(opened.expect("it is in memory").expect("it is empty")),
             disk_id: DiskId(1),
             known_as: DiskId(1),
+            is_replica: false,
             metrics: Metrics::register(&mut Default::default()),
             on_failure: Arc::new(|_| {}),
             on_full_disk: Arc::new(|_| {}),
@@ -411,6 +430,7 @@ mod tests {
             range: TimeRange::ALL,
             labels_only: false,
             with_objects: false,
+            replication: Replication::Ignore,
             room: 0,
             time_left,
             replies: Default::default(),

@@ -11,6 +11,9 @@ pub struct Rows {
     line_ends: Vec<u32>,
     lines: Vec<u8>,
     columns: Vec<Column>,
+    /// Every query asks for these two, of each chunk in memory.
+    time_span: Option<(Timestamp, Timestamp)>,
+    may_repeat: bool,
 }
 
 /// Why columns do not fit together.
@@ -45,7 +48,15 @@ impl Rows {
         if !line_ends.is_sorted() || line_ends.last().map_or(0, |end| *end as usize) != lines.len() {
             return Err(RowsError::Bounds(lines.len()));
         }
-        Ok(Rows { timestamps, line_ends, lines, columns })
+        Ok(Rows::new(timestamps, line_ends, lines, columns))
+    }
+
+    fn new(timestamps: Vec<i64>, line_ends: Vec<u32>, lines: Vec<u8>, columns: Vec<Column>) -> Self {
+        let may_repeat = !timestamps.is_sorted_by(|one, two| one < two);
+        let ends =
+            if may_repeat { timestamps.iter().min().zip(timestamps.iter().max()) } else { timestamps.first().zip(timestamps.last()) };
+        let time_span = ends.map(|(min, max)| (Timestamp(*min), Timestamp(*max)));
+        Rows { timestamps, line_ends, lines, columns, time_span, may_repeat }
     }
 
     pub fn len(&self) -> usize {
@@ -85,14 +96,17 @@ impl Rows {
 
     /// Earliest and latest timestamp, `None` without rows.
     pub fn time_span(&self) -> Option<(Timestamp, Timestamp)> {
-        let min = self.timestamps.iter().min()?;
-        let max = self.timestamps.iter().max()?;
-        Some((Timestamp(*min), Timestamp(*max)))
+        self.time_span
+    }
+
+    /// False if timestamps strictly increase, so that no entry can be here twice.
+    pub fn may_repeat(&self) -> bool {
+        self.may_repeat
     }
 
     /// Whether timestamps never decrease.
     pub fn is_sorted(&self) -> bool {
-        self.timestamps.is_sorted()
+        !self.may_repeat || self.timestamps.is_sorted()
     }
 
     /// The size that limits and rates use: bytes of lines plus metadata names and values, excluding derived columns.
@@ -259,7 +273,7 @@ impl RowsBuilder {
     pub fn finish(self) -> Rows {
         let rows = self.timestamps.len();
         let columns = self.columns.finish(rows);
-        Rows { timestamps: self.timestamps, line_ends: self.line_ends, lines: self.lines, columns }
+        Rows::new(self.timestamps, self.line_ends, self.lines, columns)
     }
 }
 

@@ -135,6 +135,7 @@ impl Site {
             catalog: objects.catalog.clone(),
             disk_id: self.disk,
             known_as: self.known_as,
+            is_replica: objects.catalog.is_shared(),
             metrics: self.metrics.register(skald_ingester::Metrics::register),
             on_failure: Arc::new(on_failure),
             on_full_disk: Arc::new(on_full_disk),

@@ -32,7 +32,7 @@ pub(crate) type Call<'a, T, E> = dyn Fn(&Member, Arc<Contact>) -> BoxFuture<'sta
 impl Inner {
     /// Calls every member of the ring, including those discovered through the responses. `time_left` is the caller's timeout.
     pub(crate) async fn ask_all<T: Send, E: Send>(&self, call: &Call<'_, T, E>, time_left: Option<Duration>) -> Asked<T, E> {
-        let patience = time_left.map_or(PATIENCE, |left| PATIENCE.min(left / 2));
+        let patience = patience(time_left);
         let began = self.clock.monotonic();
         let mut view = self.views.view();
         let (mut asked, mut calls): (HashSet<DiskId>, FuturesUnordered<_>) = Default::default();
@@ -118,6 +118,11 @@ impl Inner {
         };
         Some(format!("recent entries may be missing from this answer: {text}"))
     }
+}
+
+/// How long to wait for answers that are needed.
+pub(crate) fn patience(time_left: Option<Duration>) -> Duration {
+    time_left.map_or(PATIENCE, |left| PATIENCE.min(left / 2))
 }
 
 fn is_complete(view: &View, answered: &HashSet<DiskId>) -> bool {

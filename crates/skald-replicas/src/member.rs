@@ -103,6 +103,7 @@ mod tests {
             range: TimeRange::ALL,
             labels_only: false,
             with_objects: false,
+            replication: skald_rpc::Replication::Ignore,
             room: 0,
             time_left: None,
             replies: Default::default(),

@@ -1,16 +1,20 @@
 //! Selects from all ingesters.
 
 use crate::Inner;
+use crate::asking::{Asked, patience};
 use crate::members::Contact;
-use futures::future::{BoxFuture, FutureExt};
+use futures::future::{BoxFuture, FutureExt, try_join_all};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use skald_model::{DiskId, TenantId};
 use skald_ring::Member;
-use skald_rpc::{Came, Ingester, Replies, Reply, SelectError, SelectRequest, Selected, SelectedRows};
+use skald_rpc::{Came, Copies, Ingester, Replication, Replies, Reply, SelectError, SelectRequest, Selected, SelectedRows};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tracing::{Instrument, info_span};
+
+/// Up to this many bytes of rows come with an ingester's tallies. Sending them three times is cheaper than a second call.
+const ROWS_AT_ONCE_MAX: u64 = 128 << 10;
 
 /// A query to one ingester. Records its outcome when dropped, including on cancellation.
 struct Question {
@@ -36,29 +40,18 @@ impl Drop for Question {
 
 impl Inner {
     pub(crate) async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let time_left = request.time_left;
+        let replication = if request.labels_only { Replication::Ignore } else { Replication::Tally { rows_max: ROWS_AT_ONCE_MAX } };
         // Every copy of an entry counts against the budget, since all are held until the result is built.
         let room = Arc::new(AtomicU64::new(request.room));
-        let call = |member: &Member, contact: Arc<Contact>| -> BoxFuture<'static, Result<Whole, SelectError>> {
-            let (began, replies) = (self.clock.monotonic(), request.replies.clone());
-            let question = Question { ingester: member.id.clone(), contact, replies, began, came: Came::Nothing };
-            let span = info_span!("select", otel.kind = "client", replica = member.id);
-            let (tenant, request, room, disk) = (tenant.clone(), request.clone(), room.clone(), member.disk);
-            let answer = async move {
-                let answer = ask(&*question.contact.ingester, disk, &tenant, request, &room).await;
-                question.end(answer.as_ref().map_or(Came::Failure, |(_, rows)| Came::Rows(entries_of(rows))));
-                answer
-            };
-            answer.instrument(span).boxed()
-        };
-        let mut asked = self.ask_all(&call, time_left).await;
-        // Every other member would return the same error.
-        if let Some(at) = asked.errors.iter().position(|error| matches!(error, SelectError::Selector(_) | SelectError::NoRoom)) {
-            return Err(asked.errors.swap_remove(at));
-        }
-        if asked.answers.is_empty() {
-            let why = asked.missing.unwrap_or_else(|| "no ingester answered".to_owned());
-            return Err(asked.errors.pop().unwrap_or(SelectError::Unavailable(why)));
+        let mut asked = self.select_from_all(tenant, &SelectRequest { replication, ..request.clone() }, &room).await?;
+        match self.one_copy(tenant, &request, &room, &mut asked).await {
+            Ok(()) => {}
+            Err(SelectError::NoRoom) => return Err(SelectError::NoRoom),
+            // The others may have left entries to the one that failed.
+            Err(_) => {
+                drop(asked);
+                asked = self.select_from_all(tenant, &request, &Arc::new(AtomicU64::new(request.room))).await?;
+            }
         }
         self.members.follow(&asked.view);
         let since_change = self.changes.since(&asked.view, self.clock.monotonic());
@@ -71,6 +64,82 @@ impl Inner {
         // A member that left has stored its objects but no longer reports them.
         covered.iter_mut().for_each(|by| by.reaches_back = by.reaches_back.min(since_change));
         Ok(Selected { covered, missing, rows: stream::iter(all.into_iter().map(Ok)).boxed() })
+    }
+
+    async fn select_from_all(
+        &self,
+        tenant: &TenantId,
+        request: &SelectRequest,
+        room: &Arc<AtomicU64>,
+    ) -> Result<Asked<Whole, SelectError>, SelectError> {
+        let call = |member: &Member, contact| self.select_from(member, contact, tenant, request.clone(), room);
+        let mut asked = self.ask_all(&call, request.time_left).await;
+        // Every other member would return the same error.
+        if let Some(at) = asked.errors.iter().position(|error| matches!(error, SelectError::Selector(_) | SelectError::NoRoom)) {
+            return Err(asked.errors.swap_remove(at));
+        }
+        if asked.answers.is_empty() {
+            let why = asked.missing.unwrap_or_else(|| "no ingester answered".to_owned());
+            return Err(asked.errors.pop().unwrap_or(SelectError::Unavailable(why)));
+        }
+        Ok(asked)
+    }
+
+    fn select_from(
+        &self,
+        member: &Member,
+        contact: Arc<Contact>,
+        tenant: &TenantId,
+        request: SelectRequest,
+        room: &Arc<AtomicU64>,
+    ) -> BoxFuture<'static, Result<Whole, SelectError>> {
+        let (began, replies) = (self.clock.monotonic(), request.replies.clone());
+        let question = Question { ingester: member.id.clone(), contact, replies, began, came: Came::Nothing };
+        let span = info_span!("select", otel.kind = "client", replica = member.id);
+        let (tenant, room, disk) = (tenant.clone(), room.clone(), member.disk);
+        let answer = async move {
+            let answer = ask(&*question.contact.ingester, disk, &tenant, request, &room).await;
+            question.end(answer.as_ref().map_or(Came::Failure, |(_, rows)| Came::Rows(entries_of(rows))));
+            answer
+        };
+        answer.instrument(span).boxed()
+    }
+
+    /// Marks the copies in each answer, and fetches the withheld rows that are none. After an error the answers are unusable.
+    async fn one_copy(
+        &self,
+        tenant: &TenantId,
+        request: &SelectRequest,
+        room: &Arc<AtomicU64>,
+        asked: &mut Asked<Whole, SelectError>,
+    ) -> Result<(), SelectError> {
+        // Always the same order, so that caches keep serving the same replica's objects.
+        asked.answers.sort_by_key(|(disk, _)| *disk);
+        let (mut known, mut calls) = (Default::default(), Vec::new());
+        for (disk, answer) in &mut asked.answers {
+            let [covered] = &mut answer.0.covered[..] else { continue };
+            let Some(tallies) = covered.tallies.take() else { continue };
+            let copies = Arc::new(Copies::find(&tallies, &mut known));
+            covered.copies = Some(copies.clone());
+            if !copies.leave_withheld_rows(&tallies) {
+                continue;
+            }
+            let member = asked.view.members.iter().find(|member| member.disk == *disk);
+            let member = member.ok_or_else(|| SelectError::Unavailable("an ingester has left".to_owned()))?;
+            let contact = self.members.contact(&member.address).map_err(SelectError::Unavailable)?;
+            let request = SelectRequest { replication: Replication::Skip(copies.clone()), ..request.clone() };
+            let second = self.select_from(member, contact, tenant, request, room);
+            calls.push(async move {
+                *answer = second.await?;
+                answer.0.covered.iter_mut().for_each(|covered| covered.copies = Some(copies.clone()));
+                Ok(())
+            });
+        }
+        tokio::select! {
+            biased;
+            called = try_join_all(calls) => called.map(drop),
+            () = self.clock.sleep(patience(request.time_left)) => Err(SelectError::TimedOut),
+        }
     }
 }
 
@@ -92,7 +161,7 @@ pub(crate) async fn ask(
     }
     let rows = std::mem::replace(&mut selected.rows, stream::empty().boxed());
     let rows = rows.try_fold(Vec::new(), |mut all, rows| {
-        let bytes = bytes_of(&rows);
+        let bytes = rows.bytes();
         let fits = room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(bytes)).is_ok();
         all.push(rows);
         std::future::ready(if fits { Ok(all) } else { Err(SelectError::NoRoom) })
@@ -103,10 +172,6 @@ pub(crate) async fn ask(
 
 fn entries_of(rows: &[SelectedRows]) -> u64 {
     rows.iter().flat_map(|rows| &rows.streams).flat_map(|stream| &stream.chunks).map(|chunk| chunk.len() as u64).sum()
-}
-
-fn bytes_of(rows: &SelectedRows) -> u64 {
-    rows.streams.iter().flat_map(|stream| &stream.chunks).map(|chunk| chunk.heap_bytes() as u64).sum()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, FutureExt, join, ready};
 use futures::stream::{BoxStream, SelectAll, StreamExt, iter, once, unfold};
 use skald_model::{DiskId, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp};
 use skald_ring::{Member, MemberState, View};
-use skald_rpc::{Missed, Replies, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
+use skald_rpc::{Missed, Replication, Replies, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -26,6 +26,11 @@ const TICK: Duration = Duration::from_secs(1);
 /// seem to follow each other can hide the same entry.
 const GAP_TICKS: u32 = 20;
 
+/// How often a tail calls one of the members.
+const CALL_TICKS: usize = 3;
+/// The range of a query that is not about rows.
+const NO_TIME: TimeRange = TimeRange { start: Timestamp(0), end: Timestamp(1) };
+
 /// Tails a tenant's streams on all members, including those that join later. Does not deduplicate replicas.
 ///
 /// A member whose stream ends is retried every few seconds, while the other replicas cover its entries. If too many are missing for that,
@@ -41,7 +46,7 @@ pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailReq
         return Err(asked.errors.pop().unwrap_or(TailError::Unavailable(missing)));
     }
     let (view, tick) = (asked.view, inner.clock.sleep(TICK));
-    let mut following = Following { inner, wanted, view: view.clone(), members: BTreeMap::new(), events: SelectAll::new(), tick };
+    let mut following = Following { inner, wanted, view: view.clone(), members: BTreeMap::new(), events: SelectAll::new(), tick, ticks: 0 };
     let mut streams = BTreeMap::from_iter(asked.answers);
     for member in view.members.iter().filter(|member| !member.is_lost()) {
         let stream = streams.remove(&member.disk);
@@ -100,7 +105,7 @@ impl Followed {
 impl Wanted {
     /// A stream does not say whose it is, so an empty query checks that the address still belongs to `disk`.
     async fn open(self, contact: Arc<Contact>, disk: DiskId) -> Result<TailStream, TailError> {
-        let check = self.held(&contact, disk, TimeRange { start: Timestamp(0), end: Timestamp(1) });
+        let check = self.held(&contact, disk, NO_TIME);
         let (stream, checked) = join(contact.ingester.tail(&self.tenant, self.request.clone()), check).await;
         stream.and_then(|stream| checked.map(|_| stream))
     }
@@ -113,6 +118,7 @@ impl Wanted {
             range,
             labels_only: false,
             with_objects: true,
+            replication: Replication::Ignore,
             room: HELD_MAX,
             time_left: None,
             replies: Replies::default(),
@@ -140,6 +146,7 @@ struct Following {
     view: Arc<View>,
     members: BTreeMap<DiskId, Followed>,
     tick: BoxFuture<'static, ()>,
+    ticks: usize,
     events: SelectAll<BoxStream<'static, (DiskId, Event)>>,
 }
 
@@ -230,12 +237,26 @@ impl Following {
         self.tick = self.inner.clock.sleep(TICK);
         self.members.values_mut().for_each(|followed| followed.gap = followed.gap.saturating_sub(1));
         self.members.retain(|_, followed| followed.source != Source::Gone || followed.is_missing());
+        self.ticks += 1;
+        if self.ticks.is_multiple_of(CALL_TICKS) {
+            self.call_next_member();
+        }
         // Others may know of members that this process does not.
         let heard = self.inner.numbers.heard();
         if heard > self.view.number {
             self.inner.views.catch_up(heard).await.map_err(TailError::Unavailable)?;
         }
         Ok(())
+    }
+
+    /// Answers carry the number of the ring. Without them, an idle querier that is cut off from etcd would never hear of new members.
+    fn call_next_member(&mut self) {
+        let sending: Vec<_> = self.members.values().filter(|followed| followed.source == Source::Sends).collect();
+        let Some(Followed { member, .. }) = sending.get(self.ticks / CALL_TICKS % sending.len().max(1)) else { return };
+        let Ok(contact) = self.inner.members.contact(&member.address) else { return };
+        let (wanted, disk) = (self.wanted.clone(), member.disk);
+        let call = async move { wanted.held(&contact, disk, NO_TIME).await };
+        self.add(disk, once(call).filter_map(|_| ready(None)).boxed());
     }
 
     fn on_event(&mut self, disk: DiskId, event: Event) -> Option<TailBatch> {

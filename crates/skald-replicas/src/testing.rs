@@ -37,6 +37,8 @@ pub(crate) struct Node {
     pub(crate) inner: FakeIngester,
     mood: Mutex<Mood>,
     disk: Mutex<DiskId>,
+    /// Sees each query, and may change its answer.
+    pub(crate) on_select: Mutex<Box<dyn FnMut(&SelectRequest, &mut Selected) -> Result<(), SelectError> + Send>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -176,7 +178,12 @@ impl Cluster {
 
 impl Node {
     fn new(disk: u128) -> Self {
-        Node { inner: FakeIngester::default(), mood: Mutex::default(), disk: Mutex::new(DiskId(disk)) }
+        Node {
+            inner: FakeIngester::default(),
+            mood: Mutex::default(),
+            disk: Mutex::new(DiskId(disk)),
+            on_select: Mutex::new(Box::new(|_, _| Ok(()))),
+        }
     }
 
     pub(crate) fn replace_disk(&self, disk: u128) {
@@ -202,8 +209,9 @@ impl Ingester for Node {
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
         self.act().await.map_err(SelectError::Unavailable)?;
-        let mut selected = self.inner.select(tenant, request).await?;
+        let mut selected = self.inner.select(tenant, request.clone()).await?;
         selected.covered.iter_mut().for_each(|covered| covered.disk = *self.disk.lock());
+        self.on_select.lock()(&request, &mut selected)?;
         Ok(selected)
     }
 

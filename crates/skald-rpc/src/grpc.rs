@@ -5,6 +5,7 @@
 
 mod channel;
 mod client;
+mod copies;
 mod errors;
 mod fragments;
 mod rows;

@@ -1,3 +1,4 @@
+use crate::copies::{Copies, Replication, Tallies};
 use crate::frame::Frame;
 use crate::replies::Replies;
 use crate::tail::{TailError, TailRequest, TailStream};
@@ -87,6 +88,7 @@ pub struct SelectRequest {
     pub labels_only: bool,
     /// Also list recently flushed data objects, for readers that do not share the ingester's catalogue.
     pub with_objects: bool,
+    pub replication: Replication,
     /// The caller's memory budget in bytes, if rows have to be copied for it.
     pub room: u64,
     /// Timeout for the whole response, if any.
@@ -117,6 +119,10 @@ pub struct Covered {
     pub objects: Vec<FlushedObject>,
     /// A store listing older than this must be refreshed, because `objects` may lack objects stored since.
     pub reaches_back: Duration,
+    /// If asked for, and the ingester keeps them.
+    pub tallies: Option<Tallies>,
+    /// What readers may skip in this ingester's rows and objects. Set where answers are combined, and not sent over the wire.
+    pub copies: Option<Arc<Copies>>,
 }
 
 /// A data object as its ingester knows it.
@@ -136,6 +142,13 @@ pub struct SelectedRows {
     pub generation: GenerationPart,
     /// Each stream of the part appears in only one piece, with all its chunks.
     pub streams: Vec<StreamChunks>,
+}
+
+impl SelectedRows {
+    /// The memory that the rows take.
+    pub fn bytes(&self) -> u64 {
+        self.streams.iter().flat_map(|stream| &stream.chunks).map(|chunk| chunk.heap_bytes() as u64).sum()
+    }
 }
 
 /// A stream, or some of its entries, that an ingester refused.

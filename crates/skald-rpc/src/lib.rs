@@ -1,5 +1,6 @@
 //! Communication between services: the service traits, their gRPC transport, and the mapping from error kinds to status codes.
 
+mod copies;
 mod fragment;
 mod frame;
 mod grpc;
@@ -11,6 +12,7 @@ mod tail;
 mod trace;
 mod view;
 
+pub use copies::{Copies, Replication, Tallies, Tally};
 pub use fragment::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun};
 pub use frame::Frame;
 pub use grpc::{CallSettings, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};

@@ -101,7 +101,14 @@ impl Ingester for FakeIngester {
             chunks: if request.labels_only { Vec::new() } else { vec![stream.rows.clone()] },
         });
         let rows = SelectedRows { disk: DiskId(0), generation, streams: streams.collect() };
-        let covered = Covered { disk: DiskId(0), generations: vec![generation], objects: Vec::new(), reaches_back: Duration::MAX };
+        let covered = Covered {
+            disk: DiskId(0),
+            generations: vec![generation],
+            objects: Vec::new(),
+            reaches_back: Duration::MAX,
+            tallies: None,
+            copies: None,
+        };
         Ok(Selected { covered: vec![covered], missing: Vec::new(), rows: stream::iter([Ok(rows)]).boxed() })
     }
 

@@ -115,7 +115,7 @@ pub struct LabelSet {
     #[prost(message, repeated, tag = "1")]
     pub labels: ::prost::alloc::vec::Vec<Label>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectRequest {
     #[prost(string, tag = "1")]
     pub tenant: ::prost::alloc::string::String,
@@ -134,6 +134,44 @@ pub struct SelectRequest {
     /// LogQL such as `|= "a" != "b"`; entries whose lines do not pass may be left out.
     #[prost(string, tag = "7")]
     pub line_filters: ::prost::alloc::string::String,
+    /// Send tallies, and withhold the rows if they take more than this many bytes.
+    #[prost(uint64, optional, tag = "8")]
+    pub tally_rows_max: ::core::option::Option<u64>,
+    /// Rows to leave out.
+    #[prost(message, optional, tag = "9")]
+    pub copies: ::core::option::Option<Copies>,
+}
+/// The entries of an ingester that the caller gets from others.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Copies {
+    /// The first generation that this applies to.
+    #[prost(uint64, tag = "1")]
+    pub since: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub streams: ::prost::alloc::vec::Vec<CopiedStream>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CopiedStream {
+    /// The 16-byte fingerprint of the labels, little-endian.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub stream: ::prost::bytes::Bytes,
+    /// Start and end of each time range that is needed nevertheless.
+    #[prost(sfixed64, repeated, tag = "2")]
+    pub needed: ::prost::alloc::vec::Vec<i64>,
+}
+/// Digests of the entries that an ingester took.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Tallies {
+    /// The first generation that is tallied.
+    #[prost(uint64, tag = "1")]
+    pub since: u64,
+    /// 48 bytes each, little-endian: fingerprint of the stream (16), sum of the entries' hashes (16), start of the hour (8), and the time
+    /// before which the sum has all entries of that hour (8).
+    #[prost(bytes = "bytes", tag = "2")]
+    pub list: ::prost::bytes::Bytes,
+    /// If the rows were too many to send, their oldest generation.
+    #[prost(uint64, optional, tag = "3")]
+    pub withheld: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectResponse {
@@ -175,6 +213,8 @@ pub struct Covered {
     /// Nanoseconds, saturating.
     #[prost(uint64, tag = "4")]
     pub reaches_back: u64,
+    #[prost(message, optional, tag = "5")]
+    pub tallies: ::core::option::Option<Tallies>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FlushedObject {

@@ -3,13 +3,14 @@
 use crate::evaluate::first;
 use crate::evaluate::state::State;
 use crate::evaluate::thin::thin;
-use crate::evaluate::{Laziness, Outcome, Reading};
+use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
+use crate::request::work::Work;
 use crate::sources::unit::{Unit, units};
 use crate::sources::{Sources, StreamSources};
 use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
@@ -24,26 +25,7 @@ impl Querier {
     pub(crate) async fn log(&self, caller: &Caller, plan: Arc<LogPlan>) -> Result<Answer, QueryError> {
         let profiler = caller.work().profiler();
         profiler.iter().for_each(|profiler| profiler.begin_leaf());
-        let Ordered { mut units, last_time, sources } = self.units_in_order(caller, &plan).await?;
-        let (plan, thinned) = match plan.thinning() {
-            None => (plan, Outcome::default()),
-            Some(thinning) => {
-                let (times, outcome) = thin(&self.reader(caller), thinning, &units, plan.direction()).await?;
-                (Arc::new(plan.at(times)), outcome)
-            }
-        };
-        units.retain(|unit| {
-            let (min, max) = unit.time_span();
-            plan.wants_between(min, max)
-        });
-        let forward = plan.direction() == Direction::Forward;
-        let mut collector = plan.collector();
-        let of_state = plan.clone();
-        let new_state = move || LogState { collector: of_state.collector(), forward };
-        let (states, mut outcome) = self.evaluate_in_order(caller, &plan, units, last_time, new_state).await?;
-        outcome.warnings.extend(thinned.warnings);
-        outcome.stats.add(&thinned.stats);
-        let (warnings, mut stats) = outcome.joined(sources);
+        let (mut collector, states, warnings, mut stats) = self.collect(caller, plan).await?;
         let steps = states.iter().map(State::heap_bytes).sum::<usize>() / BYTES_PER_STEP;
         let (work, of_leaf) = (caller.work().clone(), stats.clone());
         let merge = move || {
@@ -63,72 +45,83 @@ impl Querier {
         Ok(Answer { data: AnswerData::Entries(entries), warnings, stats })
     }
 
+    /// Returns an empty collector, and the states to merge into it.
+    async fn collect(
+        &self,
+        caller: &Caller,
+        plan: Arc<LogPlan>,
+    ) -> Result<(LogCollector, Vec<LogState>, Vec<String>, QueryStats), QueryError> {
+        let new_state =
+            |plan: Arc<LogPlan>| move || LogState { collector: plan.collector(), forward: plan.direction() == Direction::Forward };
+        let Some(thinning) = plan.thinning() else {
+            let (states, warnings, stats) = self.read_log(caller, plan.clone(), new_state(plan.clone())).await?;
+            return Ok((plan.collector(), states, warnings, stats));
+        };
+        let (reader, sources) = (self.reader(caller), self.sources(caller, plan.clone(), plan.range()).await?);
+        let (mut units, sources) = in_order(caller.work(), sources, plan.direction()).await?;
+        let (times, thinned) = thin(&reader, thinning, &units, plan.direction()).await?;
+        let plan = Arc::new(plan.at(times));
+        units.retain(|unit| {
+            let (min, max) = unit.time_span();
+            plan.wants_between(min, max)
+        });
+        let (states, mut outcome) = reader.evaluate(units, reading(&plan), new_state(plan.clone())).await?;
+        outcome.warnings.extend(thinned.warnings);
+        outcome.stats.add(&thinned.stats);
+        let (warnings, stats) = outcome.joined(sources);
+        Ok((plan.collector(), states, warnings, stats))
+    }
+
     /// Reads the rows of a log query in its direction, until the states are settled.
     pub(crate) async fn read_log<S: State>(
         &self,
         caller: &Caller,
         plan: Arc<LogPlan>,
-        new_state: impl Fn() -> S + Send + Sync + 'static,
+        new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
     ) -> Result<(Vec<S>, Vec<String>, QueryStats), QueryError> {
-        let Ordered { units, last_time, sources } = self.units_in_order(caller, &plan).await?;
-        let (states, outcome) = self.evaluate_in_order(caller, &plan, units, last_time, new_state).await?;
-        let (warnings, stats) = outcome.joined(sources);
-        Ok((states, warnings, stats))
-    }
-
-    /// Evaluates units up to `last_time`. Units past it are read only if an earlier one is unreadable.
-    async fn evaluate_in_order<S: State>(
-        &self,
-        caller: &Caller,
-        plan: &LogPlan,
-        units: Vec<Unit>,
-        last_time: Option<Timestamp>,
-        new_state: impl Fn() -> S + Send + Sync + 'static,
-    ) -> Result<(Vec<S>, Outcome), QueryError> {
-        let is_wanted = |unit: &Unit| match (last_time, plan.direction()) {
-            (None, _) => true,
-            (Some(last), Direction::Forward) => unit.time_span().0 <= last,
-            (Some(last), Direction::Backward) => unit.time_span().1 >= last,
-        };
-        let (wanted, others): (Vec<Unit>, Vec<Unit>) = units.into_iter().partition(is_wanted);
-        let (reader, new_state) = (self.reader(caller), Arc::new(new_state));
-        let of_others = new_state.clone();
-        let (mut states, mut outcome) = reader.evaluate(wanted, reading(plan), move || new_state()).await?;
-        if outcome.stats.unreadable > 0 && !others.is_empty() {
-            let (more, of_more) = reader.evaluate(others, reading(plan), move || of_others()).await?;
-            states.extend(more);
-            outcome.warnings.extend(of_more.warnings);
-            outcome.stats.add(&of_more.stats);
-        }
-        Ok((states, outcome))
-    }
-
-    /// The units that a log query reads, in query order.
-    async fn units_in_order(&self, caller: &Caller, plan: &Arc<LogPlan>) -> Result<Ordered, QueryError> {
-        let mut sources = self.sources(caller, plan.clone(), plan.range()).await?;
-        let (forward, steps) = (plan.direction() == Direction::Forward, StreamSources::steps(&sources.streams));
-        let plan = plan.clone();
-        let in_order = move || {
-            let last_time = first::last_time(&sources.streams, &plan);
-            let mut units = units(&mut sources);
-            if forward {
-                units.sort_by_cached_key(|unit| unit.time_span().0);
-            } else {
-                units.sort_by_cached_key(|unit| std::cmp::Reverse(unit.time_span().1));
+        let mut first = if plan.takes_first_entries() { self.first_sources(caller, &plan).await? } else { None };
+        loop {
+            let (sources, is_cut) = match first.take() {
+                Some(first) => first,
+                None => (self.sources(caller, plan.clone(), plan.range()).await?, false),
+            };
+            let (units, sources) = in_order(caller.work(), sources, plan.direction()).await?;
+            let (states, outcome) = self.reader(caller).evaluate(units, reading(&plan), new_state.clone()).await?;
+            // Later entries take the place of unreadable ones.
+            if !is_cut || outcome.stats.unreadable == 0 {
+                let (warnings, stats) = outcome.joined(sources);
+                return Ok((states, warnings, stats));
             }
-            Ok(Ordered { units, last_time, sources })
+        }
+    }
+
+    /// The sources of the first entries up to the limit, and whether there may be more. `None` if too many of the first rows turn out to be
+    /// duplicates or deleted.
+    async fn first_sources(&self, caller: &Caller, plan: &Arc<LogPlan>) -> Result<Option<(Sources, bool)>, QueryError> {
+        let cut = |mut sources: Sources, cut: fn(&mut [StreamSources], &LogPlan) -> Option<Timestamp>| {
+            let (plan, steps) = (plan.clone(), StreamSources::steps(&sources.streams));
+            caller.work().steps(steps, move || Ok((cut(&mut sources.streams, &plan), sources)))
         };
-        caller.work().steps(steps, in_order).await
+        let (sources, in_force) = self.raw_sources(caller, plan.clone(), plan.range()).await?;
+        let (guess, sources) = cut(sources, first::cut_loosely).await?;
+        let (last, sources) = cut(self.mask(caller, plan.as_ref(), plan.range(), (sources, in_force)).await?, first::cut).await?;
+        let is_within = |guess| last.is_some_and(|last| if plan.direction() == Direction::Forward { last <= guess } else { last >= guess });
+        Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))
     }
 }
 
-/// The units of a log query, in query order.
-struct Ordered {
-    units: Vec<Unit>,
-    /// Entries past this time are not needed, provided that everything up to it is readable.
-    last_time: Option<Timestamp>,
-    /// The sources, with their runs moved to `units`.
-    sources: Sources,
+/// Moves the runs of `sources` to units, in query order.
+async fn in_order(work: &Work, mut sources: Sources, direction: Direction) -> Result<(Vec<Unit>, Sources), QueryError> {
+    let steps = StreamSources::steps(&sources.streams);
+    let sort = move || {
+        let mut units = units(&mut sources);
+        match direction {
+            Direction::Forward => units.sort_by_cached_key(|unit| unit.time_span().0),
+            Direction::Backward => units.sort_by_cached_key(|unit| std::cmp::Reverse(unit.time_span().1)),
+        }
+        Ok((units, sources))
+    };
+    work.steps(steps, sort).await
 }
 
 fn reading(plan: &LogPlan) -> Reading {

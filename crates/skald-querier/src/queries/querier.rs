@@ -1,6 +1,6 @@
 //! The querier: takes a checked request, gathers sources, evaluates, merges.
 
-use crate::evaluate::deleted;
+use crate::evaluate::{Laziness, Reading, deleted};
 use crate::metrics::Metrics;
 use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
@@ -17,11 +17,11 @@ use crate::sources::Sources;
 use crate::sources::cache::ResultCache;
 use crate::sources::copies;
 use crate::sources::gather;
-use crate::sources::overlap;
+use crate::sources::overlap::Overlaps;
 use crate::sources::reader::Reader;
 use crate::sources::wanted::Wanted;
 use skald_config::{Config, TenantLimits};
-use skald_deletes::Deletes;
+use skald_deletes::{Deletes, InForce};
 use skald_logql::plan::Rewrites;
 use skald_model::seam::{Clock, Seams};
 use skald_model::{TenantId, TimeRange, Timestamp};
@@ -30,6 +30,9 @@ use skald_store::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+
+/// Sources, and the deletes that were in force before they were gathered.
+pub(crate) type RawSources = (Sources, Arc<InForce>);
 
 /// Queued queries may use the memory limit of running queries divided by this.
 const WAITING_SHARE: u64 = 4;
@@ -217,10 +220,16 @@ impl Querier {
 
     /// Gathers a query's sources, with duplicate and deleted entries masked.
     pub(crate) async fn sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<Sources, QueryError> {
-        if checks::is_hidden(wanted.selector(), caller) {
-            return Ok(Sources::default());
-        }
+        let sources = self.raw_sources(caller, wanted.clone(), range).await?;
+        self.mask(caller, wanted.as_ref(), range, sources).await
+    }
+
+    /// The first half of [`Querier::sources`]: it reads no blocks, so rows may be deleted or come twice.
+    pub(crate) async fn raw_sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<RawSources, QueryError> {
         let in_force = self.inner.deletes.in_force().await?;
+        if checks::is_hidden(wanted.selector(), caller) {
+            return Ok((Sources::default(), in_force));
+        }
         in_force.check(caller.tenants(), range)?;
         let reader = self.reader(caller);
         let timer = caller.work().time(Step::Index);
@@ -231,8 +240,24 @@ impl Querier {
             profiler.found(&sources.profile());
         }
         checks::bytes(caller.limits(), || sources.line_bytes(range))?;
-        let _timer = caller.work().time(Step::Overlap);
-        let sources = overlap::drop_duplicates(&reader, sources).await?;
+        Ok((sources, in_force))
+    }
+
+    /// The second half: masks duplicates and deleted rows.
+    pub(crate) async fn mask(
+        &self,
+        caller: &Caller,
+        wanted: &dyn Wanted,
+        range: TimeRange,
+        (sources, in_force): RawSources,
+    ) -> Result<Sources, QueryError> {
+        let (reader, _timer) = (self.reader(caller), caller.work().time(Step::Overlap));
+        let mut overlaps = Overlaps::find(&reader, sources).await?;
+        let blocks = overlaps.blocks();
+        if !blocks.is_empty() {
+            overlaps.narrow_to(&reader.skip(blocks, &Reading::of(wanted.pipeline(), Laziness::Whole)).await?.0);
+        }
+        let sources = overlaps.drop_duplicates(&reader).await?;
         deleted::leave_out(&reader, caller.tenants(), range, &in_force, sources).await
     }
 }

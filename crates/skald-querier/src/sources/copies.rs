@@ -1,9 +1,7 @@
 //! When several ingesters have flushed the same rows, keeps one replica and skips the others without reading them.
 //!
-//! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. If not, [`trim`]
-//! tries the time that both cover. What is left is compared by contents ([`super::overlap`]).
-
-mod trim;
+//! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. This covers the objects
+//! that the ingesters' own tallies do not. What is left is compared row by row ([`super::overlap`]).
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
@@ -17,7 +15,6 @@ use skald_model::{DiskId, Timestamp};
 use skald_store::OpenObject;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use trim::Trim;
 
 /// Objects whose digests are read at a time.
 const READS_AT_ONCE: usize = 16;
@@ -49,8 +46,8 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
     let (digests, held) = read(reader, &sources.objects, &shared).await?;
     let find = move || {
         let _held = held;
-        let (mut sums, mut trims, mut dropped) = (Sums::default(), Vec::new(), vec![0; disks.len()]);
-        for (number, stream) in sources.streams.iter_mut().enumerate() {
+        let (mut sums, mut dropped) = (Sums::default(), vec![0; disks.len()]);
+        for stream in &mut sources.streams {
             if !sum_up(&stream.runs, &disks, &digests, &mut sums) {
                 continue;
             }
@@ -58,25 +55,13 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
                 let known = run.place.object().filter(|object| matches!(digests[*object], Digests::Known(_)));
                 known.is_some_and(|object| (hour(run.min)..=hour(run.max)).all(|hour| is_repeated(&sums, hour, disks[object])))
             };
-            if sums.values().any(|of_hour| of_hour.iter().any(|(_, digest)| *digest != of_hour[0].1)) {
-                trims.extend(Trim::plan(number, &stream.runs, &is_copy, &sources.objects, &digests));
-            }
             drop_runs(&mut stream.runs, &mut dropped, is_copy);
-        }
-        Ok((sources, trims, dropped))
-    };
-    let (mut sources, mut trims, mut dropped) = reader.work.steps(steps, find).await?;
-    trim::subtract_edges(reader, &sources, &mut trims).await?;
-    let steps = if trims.is_empty() { 0 } else { steps };
-    let finish = move || {
-        for trim in trims {
-            drop_runs(&mut sources.streams[trim.stream].runs, &mut dropped, |run| trim.is_copy(run));
         }
         sources.stats.duplicates += dropped.iter().sum::<u64>();
         sources.partial.extend((0..dropped.len()).filter(|object| dropped[*object] > 0));
         Ok(sources)
     };
-    reader.work.steps(steps, finish).await
+    reader.work.steps(steps, find).await
 }
 
 /// Removes copies, and counts their rows by object.
@@ -246,22 +231,6 @@ mod tests {
         flush(&mut world, 2, &[1, 2, 70, 71, 130], 1);
         flush(&mut world, 3, &[1, 2, 70, 71, 130], 1);
         assert_eq!(read(&world), (vec![1, 2, 70, 71, 130], 5));
-    }
-
-    #[test]
-    fn of_copies_that_begin_and_end_at_different_times_only_the_edges_are_read() {
-        let minutes: Vec<i64> = (0..60).collect();
-        let mut world = World::new(Config::default(), limits());
-        flush(&mut world, 1, &minutes[..55], 5);
-        flush(&mut world, 2, &minutes[2..], 3);
-        flush(&mut world, 3, &minutes[1..57], 4);
-        // Fills the caches of footers and digests.
-        read(&world);
-        world.store.take_reads();
-        assert_eq!(read(&world).0, minutes);
-        let objects: BTreeSet<String> = world.store.take_reads().into_iter().map(|(name, _)| name).collect();
-        // All 11 of the first ingester; of the others' 34, those that reach up to minute 3 or from minute 52.
-        assert_eq!(objects.len(), 11 + (1 + 4) + (1 + 2));
     }
 
     proptest! {

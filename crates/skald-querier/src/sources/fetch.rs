@@ -156,19 +156,21 @@ impl BlockColumns {
         self.line_ends[frame.row_range()].iter().map(|end| end - frame.line_start).collect()
     }
 
+    /// The lines of `rows`, whose frames must have been decoded.
+    pub(crate) fn lines(&self, rows: Range<usize>) -> impl Iterator<Item = &[u8]> {
+        self.frames.iter().flat_map(move |(frame, bytes)| {
+            let start = move |row: usize| (row.checked_sub(1).map_or(0, |before| self.line_ends[before]) - frame.line_start) as usize;
+            (rows.start.max(frame.row_range().start)..rows.end.min(frame.row_range().end))
+                .map(move |row| &bytes[start(row)..start(row + 1)])
+        })
+    }
+
     /// Copies the rows in `range`. All columns, and the frames of these rows, must have been decoded.
     pub(crate) fn rows(&self, range: Range<usize>) -> Rows {
         let mut builder = skald_model::RowsBuilder::default();
-        for (frame, bytes) in &self.frames {
-            let ends = self.frame_line_ends(frame);
-            for row in frame.row_range().filter(|row| range.contains(row)) {
-                let i = row - frame.first_row as usize;
-                let start = if i == 0 { 0 } else { ends[i - 1] as usize };
-                builder.push(skald_model::Timestamp(self.timestamps[row]), &bytes[start..ends[i] as usize]);
-                for column in &self.columns {
-                    builder.set_metadata(column.name(), column.value(row), column.is_derived());
-                }
-            }
+        for (line, row) in self.lines(range.clone()).zip(range) {
+            builder.push(skald_model::Timestamp(self.timestamps[row]), line);
+            self.columns.iter().for_each(|column| builder.set_metadata(column.name(), column.value(row), column.is_derived()));
         }
         builder.finish()
     }

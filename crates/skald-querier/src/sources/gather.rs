@@ -12,8 +12,8 @@ use crate::sources::wanted::{self, MatchingWanted, Wanted};
 use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
 use skald_model::{GenerationPart, Labels, Rows, TenantId, TimeRange};
-use skald_rpc::{Ingester, SelectedRows};
-use skald_store::OpenObject;
+use skald_rpc::{Copies, Ingester, SelectedRows};
+use skald_store::{OpenObject, Origin};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tracing::{Instrument, info_span};
@@ -56,7 +56,11 @@ pub(crate) async fn gather(
         builder.sources = sources;
         for (matcher, in_memory, opened) in found {
             let view = &matcher.view;
-            for SelectedRows { generation, streams, .. } in in_memory.rows {
+            for mut rows in in_memory.rows {
+                if let Some(copies) = in_memory.copies.get(&rows.disk) {
+                    copies.strip(&mut rows);
+                }
+                let SelectedRows { generation, streams, .. } = rows;
                 // The ingester applies only the selector to labels, not the query's label filters.
                 for stream in streams.into_iter().filter(|stream| matcher.can_match(&stream.labels)) {
                     builder.add_memory(&view.labels(&stream.labels), generation, stream.chunks)?;
@@ -69,7 +73,8 @@ pub(crate) async fn gather(
                         if let Some(profiler) = work.profiler() {
                             profiler.found(&matched.profile(range));
                         }
-                        builder.add_object(view, matched)?;
+                        let copies = matched.open.object.name.disk().and_then(|disk| in_memory.copies.get(&disk));
+                        builder.add_object(view, matched, copies.map(Arc::as_ref))?;
                     }
                     Opened::NothingWanted => {}
                     Opened::Unreadable(warning) => {
@@ -144,9 +149,32 @@ impl Builder {
         Ok(())
     }
 
-    fn add_object(&mut self, view: &View, matched: Matched) -> Result<(), QueryError> {
-        let Matched { open, streams, has_all, held } = matched;
+    /// Drops the streams whose runs are all copies, and returns whether there were any. Single runs stay, because the object's own digests
+    /// may later stand in for another replica.
+    fn drop_copies(&mut self, open: &OpenObject, streams: &mut Vec<(u32, Labels)>, copies: &Copies) -> bool {
+        let Origin::Incoming { first, .. } = open.object.name.origin else { return false };
+        let before = streams.len();
+        streams.retain(|(stream, labels)| {
+            let Some(needed) = copies.needed(first.generation, labels) else { return true };
+            let runs = || open.footer.runs_of(*stream).map(|(_, run)| run).filter(|run| self.range.overlaps(run.min_time, run.max_time));
+            let is_needed = needed.iter().any(|range| runs().any(|run| range.overlaps(run.min_time, run.max_time)));
+            if !is_needed {
+                self.sources.stats.duplicates += runs().map(|run| u64::from(run.rows)).sum::<u64>();
+            }
+            is_needed
+        });
+        streams.len() < before
+    }
+
+    fn add_object(&mut self, view: &View, matched: Matched, copies: Option<&Copies>) -> Result<(), QueryError> {
+        let Matched { open, mut streams, has_all, held } = matched;
         let (number, range) = (self.sources.objects.len(), self.range);
+        if copies.is_some_and(|copies| self.drop_copies(&open, &mut streams, copies)) {
+            if streams.is_empty() {
+                return Ok(());
+            }
+            self.sources.partial.insert(number);
+        }
         let counted = self.held.bytes();
         self.held.grow(streams.len() as u64 * RUN_BYTES)?;
         let mut all_runs = 0;

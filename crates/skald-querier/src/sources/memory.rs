@@ -5,14 +5,17 @@ use crate::sources::reader::Reader;
 use futures::TryStreamExt;
 use skald_logql::exec::Pipeline;
 use skald_model::{DiskId, GenerationPart, TenantId, TimeRange};
-use skald_rpc::{Covered, Ingester, SelectError, SelectRequest, Selected, SelectedRows};
+use skald_rpc::{Copies, Covered, Ingester, Replication, SelectError, SelectRequest, Selected, SelectedRows};
 use skald_store::Told;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 /// The whole answer of the ingesters.
 pub(crate) struct InMemory {
     /// The generation parts included in this result. Their data objects must not also be read.
     pub(crate) covered: HashSet<(DiskId, GenerationPart)>,
+    /// By ingester, the entries that others have too.
+    pub(crate) copies: BTreeMap<DiskId, Arc<Copies>>,
     /// Warnings about data that may be missing.
     pub(crate) missing: Vec<String>,
     /// Recently flushed objects, needed if the ingesters do not share our catalogue.
@@ -59,14 +62,16 @@ pub(crate) async fn select(
         range,
         labels_only,
         with_objects,
+        replication: Replication::Ignore,
         room: reader.work.budget().limit(),
         time_left: reader.work.time_left(),
         replies: reader.work.record().replies(),
     };
     let Selected { covered, missing, rows } = ingester.select(tenant, request).await.map_err(failed)?;
     let rows = rows.try_collect().await.map_err(failed)?;
-    let mut in_memory = InMemory { covered: HashSet::new(), missing, told: Told::NOTHING, rows };
-    for Covered { disk, generations, objects, reaches_back } in covered {
+    let mut in_memory = InMemory { covered: HashSet::new(), copies: BTreeMap::new(), missing, told: Told::NOTHING, rows };
+    for Covered { disk, generations, objects, reaches_back, copies, tallies: _ } in covered {
+        in_memory.copies.extend(copies.map(|copies| (disk, copies)));
         in_memory.covered.extend(generations.into_iter().map(|at| (disk, at)));
         let named = objects.into_iter().filter_map(|object| Some((object.name.parse().ok()?, object.size, object.is_stored)));
         in_memory.told.objects.extend(named);

@@ -25,6 +25,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Contiguous rows of one stream.
+#[derive(Clone)]
 pub(crate) struct RunSource {
     pub(crate) min: Timestamp,
     pub(crate) max: Timestamp,

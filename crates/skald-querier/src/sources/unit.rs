@@ -1,10 +1,11 @@
 //! Units of evaluation: an in-memory chunk, or a block with its runs.
 
 use crate::sources::fetch::BlockRef;
-use crate::sources::{Place, RunSource, Sources};
+use crate::sources::{Place, RunSource, Sources, StreamSources};
 use skald_block::Run;
 use skald_logql::exec::Selection;
 use skald_model::{Labels, Rows, Timestamp};
+use skald_store::OpenObject;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -56,24 +57,23 @@ impl Unit {
 
 /// One unit for each chunk of memory and each block, with all its runs.
 pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
-    let mut blocks: Vec<Vec<Vec<UnitRun>>> = vec![Vec::new(); sources.objects.len()];
+    let runs = sources.streams.iter_mut().flat_map(|StreamSources { labels, runs }| std::iter::repeat(&*labels).zip(runs.drain(..)));
+    // A run that is entirely duplicates need not be read.
+    units_of(&sources.objects, runs.filter(|(_, run)| run.keep.as_ref().is_none_or(|keep| !keep.is_empty())))
+}
+
+pub(super) fn units_of<'a>(objects: &[Arc<OpenObject>], runs: impl Iterator<Item = (&'a Labels, RunSource)>) -> Vec<Unit> {
+    let mut blocks: Vec<Vec<Vec<UnitRun>>> = vec![Vec::new(); objects.len()];
     let mut units = Vec::new();
-    for stream in &mut sources.streams {
-        // A run that is entirely duplicates need not be read.
-        let unrepeated = stream.runs.drain(..).filter(|run| run.keep.as_ref().is_none_or(|keep| !keep.is_empty()));
-        for RunSource { order, place, keep, .. } in unrepeated {
-            let labels = stream.labels.clone();
-            match place {
-                Place::Memory(rows) => units.push(Unit::Memory { labels, rows, order, keep }),
-                Place::Block { object, block, run } => {
-                    let (blocks, block) = (&mut blocks[object], block as usize);
-                    blocks.resize_with(blocks.len().max(block + 1), Vec::new);
-                    blocks[block].push(UnitRun { labels, run, order, keep });
-                }
-            }
+    runs.for_each(|(labels, RunSource { order, place, keep, .. })| match place {
+        Place::Memory(rows) => units.push(Unit::Memory { labels: labels.clone(), rows, order, keep }),
+        Place::Block { object, block, run } => {
+            let (blocks, block) = (&mut blocks[object], block as usize);
+            blocks.resize_with(blocks.len().max(block + 1), Vec::new);
+            blocks[block].push(UnitRun { labels: labels.clone(), run, order, keep });
         }
-    }
-    for (open, blocks) in sources.objects.iter().zip(blocks) {
+    });
+    for (open, blocks) in objects.iter().zip(blocks) {
         let wanted = (0..).zip(blocks).filter(|(_, runs)| !runs.is_empty());
         units.extend(wanted.map(|(number, runs)| Unit::Block { block: BlockRef { open: open.clone(), number }, runs }));
     }

@@ -1,9 +1,11 @@
 use crate::testing::{Cluster, Mood, members, stream, tenant};
 use futures::TryStreamExt;
-use skald_model::TimeRange;
+use parking_lot::Mutex;
+use skald_model::{Generation, TimeRange, Timestamp};
 use skald_ring::{MemberState, View};
-use skald_rpc::{Ingester, Replies, SelectError, SelectRequest};
+use skald_rpc::{Ingester, Replication, Replies, SelectError, SelectRequest, Tallies, Tally};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 fn request(selector: &str) -> SelectRequest {
@@ -14,6 +16,7 @@ fn request(selector: &str) -> SelectRequest {
         range: TimeRange::ALL,
         labels_only: false,
         with_objects: true,
+        replication: Replication::Ignore,
         room: u64::MAX,
         time_left: Some(Duration::from_secs(60)),
         replies: Replies::default(),
@@ -140,4 +143,35 @@ fn who_has_no_room_for_the_rows_is_told_so() {
     assert!(matches!(cluster.wait(cluster.replicas.select(&tenant(), small)).0, Err(SelectError::NoRoom)));
     let wrong = cluster.wait(cluster.replicas.select(&tenant(), request("{app="))).0;
     assert!(matches!(wrong, Err(SelectError::Selector(_))));
+}
+
+/// Each ingester withholds its rows at first, and reports one of `sums`. Returns the log of those that sent rows.
+fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<Mutex<Vec<usize>>> {
+    let senders = Arc::new(Mutex::new(Vec::new()));
+    for (number, sum) in sums.into_iter().enumerate() {
+        let (senders, hour) = (senders.clone(), Tally::hour_of(Timestamp(1)));
+        *cluster.nodes[number].on_select.lock() = Box::new(move |request, answer| {
+            match request.replication {
+                Replication::Tally { .. } => {
+                    let list = vec![Tally { stream: 1, hour, until: hour.end, sum }];
+                    answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Some(Generation(0)) });
+                    answer.rows = Box::pin(futures::stream::empty());
+                }
+                _ if second_call_fails && number == 0 => return Err(SelectError::Unavailable("killed".to_owned())),
+                _ => senders.lock().push(number),
+            }
+            Ok(())
+        });
+    }
+    senders
+}
+
+#[test]
+fn withheld_rows_come_from_one_of_equal_replicas_and_from_the_others_if_it_fails() {
+    for (sums, fails, want) in [([7, 7, 7], false, &[0][..]), ([7, 7, 8], false, &[0, 2]), ([7, 7, 7], true, &[1, 2])] {
+        let cluster = filled(3);
+        let senders = withhold(&cluster, sums, fails);
+        let (apps, missing, _) = ask(&cluster);
+        assert_eq!((apps, missing, &senders.lock()[..]), (all(30), Vec::new(), want));
+    }
 }

@@ -1,4 +1,5 @@
 use super::channel::{InvalidAddress, Timer, channel, in_time, timer};
+use super::copies::put_replication;
 use super::errors::Failed;
 use super::rows::{Joined, tail_batch};
 use super::values::{Damaged, covered, durability, put_placement, refusal};
@@ -176,9 +177,21 @@ impl Ingester for IngesterClient {
     }
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, room: _, time_left, replies: _ } = request;
+        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, room: _, time_left, replies: _ } =
+            request;
         let (tenant, start, end) = (tenant.clone(), range.start.0, range.end.0);
-        let message = wire::SelectRequest { tenant: tenant.to_string(), selectors, line_filters, start, end, labels_only, with_objects };
+        let (tally_rows_max, copies) = put_replication(&replication);
+        let message = wire::SelectRequest {
+            tenant: tenant.to_string(),
+            selectors,
+            line_filters,
+            start,
+            end,
+            labels_only,
+            with_objects,
+            tally_rows_max,
+            copies,
+        };
         let mut request = self.request(message);
         time_left.into_iter().for_each(|time_left| request.set_timeout(time_left));
         let mut timer = self.timer(time_left);

@@ -1,3 +1,4 @@
+use super::copies::replication;
 use super::errors::{put_push_error, put_read_failure, put_select_error, put_tail_error};
 use super::rows::{select_responses, tail_responses};
 use super::values::{Damaged, placement, put_covered, put_durability, put_refusal};
@@ -94,7 +95,8 @@ impl Service for Adapter {
 
     async fn select(&self, request: Request<wire::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let time_left = time_left(request.metadata().as_ref())?;
-        let wire::SelectRequest { tenant: id, selectors, line_filters, start, end, labels_only, with_objects } = request.into_inner();
+        let wire::SelectRequest { tenant: id, selectors, line_filters, start, end, labels_only, with_objects, tally_rows_max, copies } =
+            request.into_inner();
         let tenant = tenant(&id)?;
         let range = TimeRange::new(Timestamp(start), Timestamp(end));
         // The caller enforces its own memory limit.
@@ -104,6 +106,7 @@ impl Service for Adapter {
             range,
             labels_only,
             with_objects,
+            replication: replication(tally_rows_max, copies)?,
             room: u64::MAX,
             time_left,
             replies: Replies::default(),

@@ -1,5 +1,6 @@
 //! Converts small values to and from messages.
 
+use super::copies::{put_tallies, tallies};
 use crate::status::{http_status, kind_of_http};
 use crate::{Covered, Durability, FlushedObject, Missed, Placement, Refusal};
 use bytes::Bytes;
@@ -106,6 +107,7 @@ pub(super) fn put_covered(covered: &Covered) -> wire::Covered {
         generations: covered.generations.iter().copied().map(put_part).collect(),
         objects: covered.objects.iter().map(object).collect(),
         reaches_back: covered.reaches_back.as_nanos().try_into().unwrap_or(u64::MAX),
+        tallies: covered.tallies.as_ref().map(put_tallies),
     }
 }
 
@@ -119,6 +121,8 @@ pub(super) fn covered(covered: wire::Covered) -> Result<Covered, Damaged> {
             u64::MAX => Duration::MAX,
             nanos => Duration::from_nanos(nanos),
         },
+        tallies: covered.tallies.map(tallies).transpose()?,
+        copies: None,
     })
 }
 

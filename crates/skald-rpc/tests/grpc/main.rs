@@ -19,8 +19,8 @@ use skald_model::{
     DiskId, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp,
 };
 use skald_rpc::{
-    Ingester, PushBatch, PushError, ReadFailure, Replies, SelectError, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest,
-    ingester_routes,
+    Copies, Ingester, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows, TailBatch,
+    TailError, TailRequest, ingester_routes,
 };
 use skald_runtime::SystemClock;
 use skald_testkit::{labels, property, rows};
@@ -44,6 +44,7 @@ pub fn request(selector: &str) -> SelectRequest {
         range,
         labels_only: false,
         with_objects: true,
+        replication: Replication::Ignore,
         room: u64::MAX,
         time_left: None,
         replies: Replies::default(),
@@ -132,9 +133,15 @@ async fn questions_keep_all_their_fields() {
     both_ways(&ingester, |any| {
         let ingester = Arc::clone(&ingester);
         async move {
-            for (labels_only, with_objects) in [(false, true), (true, false)] {
+            let copies =
+                Copies { since: skald_model::Generation(3), streams: [(u128::MAX - 1, vec![TimeRange::ALL])].into_iter().collect() };
+            for (labels_only, with_objects, replication) in [
+                (false, true, Replication::Tally { rows_max: 0 }),
+                (true, false, Replication::Ignore),
+                (false, false, Replication::Skip(Arc::new(copies))),
+            ] {
                 *ingester.select.answer.lock() = Some(Ok(Answer::default()));
-                let asked = SelectRequest { labels_only, with_objects, ..request(r#"{app="é\n"}"#) };
+                let asked = SelectRequest { labels_only, with_objects, replication, ..request(r#"{app="é\n"}"#) };
                 let selected = any.select(&tenant(), asked.clone()).await.expect("it answers");
                 assert!(selected.rows.collect::<Vec<_>>().await.is_empty());
                 let (of, came) = ingester.select.asked.lock().take().expect("it was asked");

@@ -6,7 +6,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use skald_model::{DiskId, ErrorKind, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, Timestamp};
-use skald_rpc::{Covered, Durability, FlushedObject, Missed, Placement, PushBatch, Refusal, SelectedRows, TailBatch};
+use skald_rpc::{Covered, Durability, FlushedObject, Missed, Placement, PushBatch, Refusal, SelectedRows, TailBatch, Tallies, Tally};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -65,12 +65,27 @@ fn part() -> impl Strategy<Value = GenerationPart> {
 fn covered() -> impl Strategy<Value = Covered> {
     let object = (text(), any::<u64>(), any::<bool>()).prop_map(|(name, size, is_stored)| FlushedObject { name, size, is_stored });
     let reaches_back = prop_oneof![Just(Duration::MAX), any::<u32>().prop_map(|secs| Duration::new(secs.into(), 7))];
-    (any::<u128>(), vec(part(), 0..4), vec(object, 0..4), reaches_back).prop_map(|(disk, generations, objects, reaches_back)| Covered {
-        disk: DiskId(disk),
-        generations,
-        objects,
-        reaches_back,
-    })
+    let tally = any::<(u128, u128, i64)>().prop_map(|(stream, sum, at)| Tally {
+        stream,
+        sum,
+        hour: Tally::hour_of(Timestamp(at)),
+        until: Timestamp(at),
+    });
+    let tallies = (any::<(u64, Option<u64>)>(), vec(tally, 0..4)).prop_map(|((since, withheld), list)| Tallies {
+        since: Generation(since),
+        list,
+        withheld: withheld.map(Generation),
+    });
+    (any::<u128>(), vec(part(), 0..4), vec(object, 0..4), reaches_back, proptest::option::of(tallies)).prop_map(
+        |(disk, generations, objects, reaches_back, tallies)| Covered {
+            disk: DiskId(disk),
+            generations,
+            objects,
+            reaches_back,
+            tallies,
+            copies: None,
+        },
+    )
 }
 
 pub fn answer() -> impl Strategy<Value = Answer> {

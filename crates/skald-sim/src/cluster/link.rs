@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use skald_model::TenantId;
 use skald_model::seam::{Clock, Spawner};
 use skald_rpc::{
-    CountedFragment, Durability, Fragment, FragmentCounter, FragmentError, Ingester, PushBatch, PushError, ReadFailure, SelectError,
-    SelectRequest, Selected, TailError, TailRequest, TailStream, ViewNumbers,
+    CountedFragment, Durability, Fragment, FragmentCounter, FragmentError, Ingester, PushBatch, PushError, ReadFailure, Replication,
+    SelectError, SelectRequest, Selected, TailError, TailRequest, TailStream, ViewNumbers,
 };
 use skald_testkit::{SeededRandom, SimClock, SimProcess};
 use std::collections::{BTreeMap, BTreeSet};
@@ -231,6 +231,10 @@ impl Ingester for Link {
             let (tenant, mut request) = (tenant.clone(), request.clone());
             if release == Release::Previous {
                 request.line_filters.clear();
+                request.replication = Replication::Ignore;
+            } else if let Replication::Tally { rows_max } = &mut request.replication {
+                // Scaled down to the few entries of a simulation, so that some answers take a second call.
+                *rows_max /= 512;
             }
             let select = async move {
                 let Selected { covered, missing, rows } = ingester.select(&tenant, request).await?;

@@ -179,6 +179,10 @@ impl Catalog {
         Catalog { is_shared: true, ..self }
     }
 
+    pub fn is_shared(&self) -> bool {
+        self.is_shared
+    }
+
     pub fn store(&self) -> &Arc<dyn ObjectStore> {
         &self.store
     }

@@ -39,6 +39,12 @@ struct Args {
     /// Afterwards have Skald merge what it stored, and ask again. The lines are then of yesterday, so that all are due.
     #[arg(long)]
     merged: bool,
+    /// Do not flush after the load, so that the newest lines are read from the ingesters.
+    #[arg(long, conflicts_with = "merged")]
+    unflushed: bool,
+    /// Only ask the questions whose name contains this.
+    #[arg(long, default_value = "")]
+    only: String,
     /// Only write text files of such lines into this folder, for the example `lines` of `skald-block`.
     #[arg(long)]
     write_lines: Option<PathBuf>,
@@ -106,7 +112,7 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
     let heads: String = servers.iter().map(|server| format!(" {} |", server.name)).collect();
     let rule = "---|".repeat(servers.len());
     println!("{} lines, {} MB\n\n| load |{heads}\n|---|{rule}", corpus.lines, corpus.line_bytes / 1_000_000);
-    let loads = servers.iter().map(|server| server.load(&corpus)).collect::<Result<Vec<Load>, _>>()?;
+    let loads = servers.iter().map(|server| server.load(&corpus, args)).collect::<Result<Vec<Load>, _>>()?;
     let row = |name: &str, value: &dyn Fn(&Load) -> String| {
         println!("| {name} |{}", loads.iter().map(|load| format!(" {} |", value(load))).collect::<String>());
     };
@@ -135,7 +141,12 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
 }
 
 fn ask(args: &Args, servers: &[Server], corpus: &Corpus) -> Result<(), Box<dyn Error>> {
-    for question in questions() {
+    // A scan fills the disk cache of a querier, which would otherwise happen during the first questions.
+    for server in servers {
+        server.ask(&questions::scan(), corpus)?;
+    }
+    std::thread::sleep(Duration::from_secs(args.rest) / 5);
+    for question in questions().into_iter().filter(|question| question.name.contains(&args.only)) {
         let mut times = vec![Vec::new(); servers.len()];
         let mut answers = vec![String::new(); servers.len()];
         for _ in 0..args.runs.max(1) {

@@ -23,6 +23,12 @@ pub enum Kind {
     Values,
 }
 
+/// Reads every block.
+pub fn scan() -> Question {
+    let logql = "sum(count_over_time({cluster=~\"c.\"} != \"error\" [6h]))".to_owned();
+    Question { name: "scan", kind: Kind::Instant, logql, logsql: Some("!~\"error\" | count()".to_owned()) }
+}
+
 pub fn questions() -> Vec<Question> {
     use Kind::{Instant, Lines, Minutes, Values};
     let all = "{cluster=~\"c.\"}";

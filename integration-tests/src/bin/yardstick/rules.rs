@@ -13,7 +13,7 @@ const WORDS: [&str; 7] = ["error", "fail", "timeout", "refused", "Exception", "d
 
 /// Loads the corpus, sets `count` alerting rules spread over its applications, and measures one interval.
 pub fn measure(server: &Server, corpus: &Corpus, count: usize, args: &Args) -> Result<(), Box<dyn Error>> {
-    server.load(corpus)?;
+    server.load(corpus, args)?;
     let client = Client::without_limit(&format!("http://127.0.0.1:{}", args.port));
     let get = |path: &str| client.call("GET", path, &[], b"");
     let apps: Vec<String> = serde_json::from_value(get("/loki/api/v1/label/app/values")?.json()["data"].take())?;

@@ -13,7 +13,7 @@ const SCANS: usize = 12;
 
 pub fn measure(corpus: &Corpus, args: &Args) -> Result<(), Box<dyn Error>> {
     let mut cluster = Server::cluster(&std::fs::read_to_string(&args.config)?)?;
-    cluster.load(corpus)?;
+    cluster.load(corpus, args)?;
     std::thread::sleep(Duration::from_secs(args.rest));
     let queriers = cluster.queriers();
     for (core, querier) in queriers.iter().enumerate() {

@@ -190,7 +190,7 @@ impl Server {
         }
     }
 
-    pub fn load(&self, corpus: &Corpus) -> Result<Load, Box<dyn Error>> {
+    pub fn load(&self, corpus: &Corpus, args: &Args) -> Result<Load, Box<dyn Error>> {
         let (begun, before, next) = (Instant::now(), self.cpu_seconds()?, AtomicUsize::new(0));
         let push = || -> Result<Vec<f64>, String> {
             let mut took = Vec::new();
@@ -212,7 +212,9 @@ impl Server {
         let took = begun.elapsed().as_secs_f64();
         let mut pushes = pushed?.concat();
         pushes.sort_by(f64::total_cmp);
-        self.flush()?;
+        if !args.unflushed {
+            self.flush()?;
+        }
         let line_bytes = corpus.line_bytes as f64;
         let processes = self.processes();
         let peaks = processes.iter().map(|(name, pid)| Ok(format!("{name}{}", memory_mib(*pid, "VmHWM")?)));

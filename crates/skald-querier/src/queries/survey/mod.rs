@@ -275,7 +275,7 @@ impl Asking {
     async fn count_memory(&mut self, views: &Arc<[View]>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
         let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
-        let sources = overlap::drop_duplicates(&self.reader, sources).await?;
+        let sources = overlap::Overlaps::find(&self.reader, sources).await?.drop_duplicates(&self.reader).await?;
         self.stats.add(&sources.stats);
         let count = move |survey: &mut dyn Survey, counted: &mut QueryStats| {
             for stream in &sources.streams {

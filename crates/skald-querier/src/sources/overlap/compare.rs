@@ -1,0 +1,191 @@
+//! Compares overlapping rows: by timestamp first, and those with equal timestamps by a 128-bit hash of line and pushed metadata.
+
+use super::{Piece, RunNumber, Window};
+use crate::request::error::QueryError;
+use crate::sources::Place;
+use crate::sources::fetch::{BlockColumns, BlockRef, Fetch, FramesOf, extents_needed};
+use crate::sources::reader::Reader;
+use crate::sources::tables::missing;
+use futures::stream::{self, StreamExt};
+use skald_block::Decoder;
+use skald_logql::exec::{Columns, LineNeed, Needs};
+use skald_model::Column;
+use skald_store::{OpenObject, ReadError};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
+
+/// Memory for each row of a batch: its candidate, room for sorting, and its timestamp or hash.
+pub(super) const ROW_BYTES: u64 = 48;
+/// Timestamps that are decoded or sorted in a step.
+const ROWS_PER_STEP: usize = 16;
+/// A batch reads up to this many blocks at once, if the query has this budget for each.
+const READS_AT_ONCE: u64 = 4;
+const READ_BUDGET: u64 = 16 << 20;
+
+/// Windows that are compared together, so that each of their blocks is decoded once.
+pub(super) struct Batch {
+    pieces: Vec<Piece>,
+    windows: Vec<Range<usize>>,
+}
+
+pub(super) enum Compared {
+    /// The other rows of the runs that have duplicates.
+    Kept(Vec<(RunNumber, Vec<u32>)>),
+    Unreadable(Unreadable),
+}
+
+type Unreadable = Vec<(RunNumber, String)>;
+
+/// A possible duplicate.
+#[derive(Clone, Copy)]
+struct Candidate {
+    at: i64,
+    piece: u32,
+    row: u32,
+}
+
+/// The rows that share a timestamp.
+struct Ties {
+    /// By window, sorted by time and then precedence.
+    candidates: Vec<Vec<Candidate>>,
+    /// By piece, from its first such row to its last.
+    rows: Vec<Range<usize>>,
+}
+
+/// Makes a value for each of these rows of a block.
+type Extract<T> = fn(&BlockColumns, Range<usize>) -> Vec<T>;
+
+impl Batch {
+    pub(super) fn of(windows: &[Window]) -> Arc<Self> {
+        let ranges = windows.iter().scan(0, |end, window| Some(std::mem::replace(end, *end + window.len())..*end));
+        Arc::new(Batch { pieces: windows.concat(), windows: ranges.collect() })
+    }
+
+    pub(super) async fn compare(self: Arc<Self>, reader: &Reader, objects: &[Arc<OpenObject>]) -> Result<Compared, QueryError> {
+        let all: Vec<Range<usize>> = self.pieces.iter().map(|piece| 0..piece.rows as usize).collect();
+        let rows: usize = all.iter().map(Range::len).sum();
+        let _held = reader.work.budget().hold(ROW_BYTES * rows as u64)?;
+        let needs = Needs { lines: LineNeed::None, columns: Columns::Names([].into()) };
+        let times = match self.read(reader, objects, &all, needs, |block, rows| block.timestamps[rows].to_vec()).await? {
+            Ok(times) => times,
+            Err(runs) => return Ok(Compared::Unreadable(runs)),
+        };
+        let batch = self.clone();
+        let ties = reader.work.steps(rows / ROWS_PER_STEP, move || Ok(batch.ties(&times))).await?;
+        let needs = Needs { lines: LineNeed::Bytes, columns: Columns::All };
+        match self.read(reader, objects, &ties.rows, needs, |block, rows| hashes(block.lines(rows.clone()), &block.columns, rows)).await? {
+            Ok(hashes) => reader.work.steps(ties.rows.iter().map(Range::len).sum(), move || Ok(self.kept(ties, hashes))).await,
+            Err(runs) => Ok(Compared::Unreadable(runs)),
+        }
+    }
+
+    /// For each piece in a block, the values of its `rows`.
+    async fn read<T: Clone + Send + 'static>(
+        &self,
+        reader: &Reader,
+        objects: &[Arc<OpenObject>],
+        rows: &[Range<usize>],
+        needs: Needs,
+        extract: Extract<T>,
+    ) -> Result<Result<Vec<Vec<T>>, Unreadable>, QueryError> {
+        let mut blocks = BTreeMap::<(usize, u32), (Vec<usize>, Vec<Range<usize>>)>::new();
+        for (number, (piece, rows)) in self.pieces.iter().zip(rows).enumerate().filter(|(_, (_, rows))| !rows.is_empty()) {
+            if let Place::Block { object, block, run } = &piece.place {
+                let first = run.first_row as usize;
+                blocks.entry((*object, *block)).or_default().extend([(number, first + rows.start..first + rows.end)]);
+            }
+        }
+        let at_once = (reader.work.budget().limit() / READ_BUDGET).clamp(1, READS_AT_ONCE) as usize;
+        let reads = stream::iter(blocks).map(|((object, number), (pieces, rows))| {
+            let read = read_block(reader, BlockRef { open: objects[object].clone(), number }, rows, needs.clone(), extract);
+            async move { (pieces, read.await) }
+        });
+        let (mut reads, mut values, mut unreadable) = (reads.buffer_unordered(at_once), vec![Vec::new(); rows.len()], Vec::new());
+        while let Some((pieces, read)) = reads.next().await {
+            match read? {
+                Ok(read) => pieces.into_iter().zip(read).for_each(|(piece, read)| values[piece] = read),
+                Err(error) => unreadable.extend(pieces.into_iter().map(|piece| (self.pieces[piece].run, missing(&error)))),
+            }
+        }
+        Ok(if unreadable.is_empty() { Ok(values) } else { Err(unreadable) })
+    }
+
+    /// `stored` has the timestamps of the pieces in blocks.
+    fn ties(&self, stored: &[Vec<i64>]) -> Ties {
+        let of_window = |window: &Range<usize>| {
+            let mut all = Vec::new();
+            for number in window.clone() {
+                let piece = &self.pieces[number];
+                let times = if let Place::Memory(rows) = &piece.place { rows.timestamps() } else { &stored[number] };
+                let shared = times.iter().zip(0..).filter(|(at, _)| piece.times.contains(at));
+                all.extend(shared.map(|(at, row)| Candidate { at: *at, piece: number as u32, row }));
+            }
+            // Stable: it keeps the precedence, and merges the sorted pieces.
+            all.sort_by_key(|candidate| candidate.at);
+            let places = |group: &&[Candidate]| super::may_repeat(group.iter().map(|one| &self.pieces[one.piece as usize].place));
+            all.chunk_by(|one, two| one.at == two.at).filter(|group| group.len() > 1).filter(places).flatten().copied().collect()
+        };
+        let mut ties = Ties { candidates: self.windows.iter().map(of_window).collect(), rows: vec![0..0; self.pieces.len()] };
+        for candidate in ties.candidates.iter().flatten() {
+            let (rows, row) = (&mut ties.rows[candidate.piece as usize], candidate.row as usize);
+            *rows = if rows.end == 0 { row..row + 1 } else { rows.start.min(row)..rows.end.max(row + 1) };
+        }
+        ties
+    }
+
+    /// `known` has the hashes of the tied rows of the pieces in blocks.
+    fn kept(&self, Ties { mut candidates, rows }: Ties, mut known: Vec<Vec<u128>>) -> Compared {
+        for ((piece, rows), known) in self.pieces.iter().zip(&rows).zip(&mut known) {
+            if let Place::Memory(chunk) = &piece.place {
+                *known = hashes(rows.clone().map(|row| chunk.line(row)), chunk.columns(), rows.clone());
+            }
+        }
+        let hash = |one: &Candidate| known[one.piece as usize][one.row as usize - rows[one.piece as usize].start];
+        let mut repeats = vec![Vec::new(); self.pieces.len()];
+        for group in candidates.iter_mut().flat_map(|window| window.chunk_by_mut(|one, two| one.at == two.at)) {
+            group.sort_by_key(hash);
+            for later in group.chunk_by(|one, two| hash(one) == hash(two)).flat_map(|equal| &equal[1..]) {
+                let of_piece = &mut repeats[later.piece as usize];
+                of_piece.resize(self.pieces[later.piece as usize].rows as usize, false);
+                of_piece[later.row as usize] = true;
+            }
+        }
+        let with_repeats = self.pieces.iter().zip(repeats).filter(|(_, repeats)| !repeats.is_empty());
+        Compared::Kept(
+            with_repeats.map(|(piece, repeats)| (piece.run, (0..piece.rows).filter(|row| !repeats[*row as usize]).collect())).collect(),
+        )
+    }
+}
+
+async fn read_block<T: Send + 'static>(
+    reader: &Reader,
+    block: BlockRef,
+    rows: Vec<Range<usize>>,
+    needs: Needs,
+    extract: Extract<T>,
+) -> Result<Result<Vec<Vec<T>>, ReadError>, QueryError> {
+    let fetch = Fetch::new(&reader.work, block.entry(), &extents_needed(block.entry(), &needs, &FramesOf(&rows)))?;
+    let raw = fetch.read(&reader.catalog, &block.open).await;
+    // Lines are much slower to decode than timestamps.
+    let steps = if needs.lines == LineNeed::Bytes { usize::MAX } else { block.entry().rows as usize / ROWS_PER_STEP };
+    let decode = move || {
+        let raw = raw?;
+        let columns = raw.decode(&mut Decoder::new(), block.entry(), &needs, &FramesOf(&rows)).map_err(|error| block.damaged(error))?;
+        Ok(rows.into_iter().map(|rows| extract(&columns, rows)).collect())
+    };
+    reader.work.steps(steps, move || Ok(decode())).await
+}
+
+/// Hashes entries. The hashes of metadata pairs are added, so their order does not matter.
+fn hashes<'a>(lines: impl Iterator<Item = &'a [u8]>, columns: &[Column], rows: Range<usize>) -> Vec<u128> {
+    let mut hashes: Vec<u128> = lines.map(xxh3_128).collect();
+    for column in columns.iter().filter(|column| !column.is_derived()) {
+        let seed = xxh3_64(column.name().as_bytes());
+        for (row, value) in column.present(rows.clone()) {
+            hashes[row - rows.start] = hashes[row - rows.start].wrapping_add(xxh3_128_with_seed(value, seed));
+        }
+    }
+    hashes
+}
