@@ -1,7 +1,7 @@
 //! Lines stored as columns: the codec of frames in merged objects.
 //!
 //! A line is a **shape** (its static text with *slots*) plus a value for each slot. In JSON and logfmt the slots are field values; in other
-//! text they are the tokens that contain a digit. Values of the same field, or after the same text, form a **column**: a dictionary of
+//! text they are the tokens that contain a digit or a slash. Values of the same field, or after the same text, form a **column**: a dictionary of
 //! **words** and a word number per value. A word is either a frequent value or a **pattern**: a value with *holes* for digits, which are
 //! stored as numbers.
 //!

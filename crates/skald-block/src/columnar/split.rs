@@ -27,7 +27,7 @@ pub(super) fn split(line: &[u8], slots: &mut Vec<Range<usize>>) -> Option<Syntax
     slots.clear();
     let is_in_token = |at: usize| line.get(at).is_some_and(|byte| IN_TOKEN[usize::from(*byte)]);
     let mut end = 0;
-    while let Some(distance) = line[end..].iter().position(u8::is_ascii_digit) {
+    while let Some(distance) = line[end..].iter().position(|byte| byte.is_ascii_digit() || *byte == b'/') {
         let mut start = end + distance;
         end = start;
         while is_in_token(start.wrapping_sub(1)) {
