@@ -16,6 +16,7 @@ use super::top::contenders;
 use super::unwrap::Unwrapper;
 use crate::ast::VectorOp;
 use skald_model::{Labels, Level, TimeRange, Timestamp};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// One range aggregation of a metric query: what to read, and how its rows become series.
@@ -167,8 +168,8 @@ enum Fate {
 enum Keying<'a> {
     /// All rows belong to one series.
     One,
-    /// One column's dictionary word determines the series.
-    Word { column: usize, ids: &'a [u32], words: Vec<&'a [u8]> },
+    /// One column's dictionary word determines the series. `ids` has the word of each row of the batch.
+    Word { column: usize, ids: Cow<'a, [u32]>, words: Vec<&'a [u8]> },
     /// Each row has to be looked at.
     Row,
 }
@@ -210,7 +211,7 @@ impl LeafState {
         let keying = if leaf.by_column && first == leaf.pipeline.steps().len() { keying(&leaf, batch) } else { Keying::Row };
         stats.matched = match keying {
             Keying::One => self.count_one(batch, &selected)?,
-            Keying::Word { column, ids, words } => self.count_words(batch, &selected, batch.columns[column].name(), ids, &words)?,
+            Keying::Word { column, ids, words } => self.count_words(batch, &selected, batch.columns[column].name(), &ids, &words)?,
             Keying::Row => self.count_rows(batch, &selected, first)?,
         };
         Ok(stats)
@@ -268,7 +269,7 @@ impl LeafState {
             if span.is_empty() {
                 continue;
             }
-            let word = ids[batch.column_offset + row] as usize;
+            let word = ids[row] as usize;
             let series = known(&mut by_word[word], || self.series_of_word(name, words[word]))?;
             self.add(series, span, 1, batch.lines.map_or(0, |lines| lines.line_len(row)) as u64);
         }
@@ -278,7 +279,6 @@ impl LeafState {
     /// Counts a sorted batch by dictionary word, one span at a time. For small dictionaries.
     fn tally_words(&mut self, batch: &Batch<'_>, name: &str, ids: &[u32], words: &[&[u8]]) -> Result<u64, EvalError> {
         let windows = self.windows;
-        let ids = &ids[batch.column_offset..batch.column_offset + batch.len()];
         let mut series = [None; TALLY_WORDS];
         let mut row = 0;
         while row < batch.len() {
@@ -417,7 +417,8 @@ impl LeafState {
         match self.leaf.value {
             LeafValue::Folded(_) => self.samples.push(Samples::default()),
             value => {
-                self.rows.push(Differences::new(steps));
+                // Unlike `push`, this builds the value in place.
+                self.rows.extend((0..1).map(|_| Differences::new(steps)));
                 if value.counts_bytes() {
                     self.bytes.push(Differences::new(steps));
                 }
@@ -511,25 +512,17 @@ impl LeafState {
             (self.rows, self.bytes, self.samples) = (other.rows, other.bytes, other.samples);
             return Ok(());
         }
-        self.series.reserve(other.series.len());
-        let mut rows = other.rows.into_iter();
-        let mut bytes = other.bytes.into_iter();
-        let mut samples = other.samples.into_iter();
-        for number in 0..other.series.len() {
-            let series = self.series_of(other.series.key(number))?;
-            let before = self.nested_of(series);
-            if let Some(rows) = rows.next() {
-                self.rows[series].merge(rows, steps);
-            }
-            if let Some(bytes) = bytes.next() {
-                self.bytes[series].merge(bytes, steps);
-            }
-            if let (LeafValue::Folded(fold), Some(samples)) = (self.leaf.value, samples.next()) {
-                self.samples[series].merge(fold, samples);
-            }
-            self.nested = self.nested + self.nested_of(series) - before;
+        let numbers = self.series.absorb(&other.series);
+        let mut grown = 0;
+        for (mine, theirs) in [(&mut self.rows, other.rows), (&mut self.bytes, other.bytes)] {
+            grown += merge_by_series(mine, theirs, &numbers, Differences::heap_bytes, |mine, theirs| mine.merge(theirs, steps));
         }
-        Ok(())
+        if let LeafValue::Folded(fold) = self.leaf.value {
+            grown +=
+                merge_by_series(&mut self.samples, other.samples, &numbers, Samples::heap_bytes, |mine, theirs| mine.merge(fold, theirs));
+        }
+        self.nested = self.nested.wrapping_add_signed(grown);
+        if self.series.len() > self.leaf.series_max { Err(EvalError::TooManySeries { max: self.leaf.series_max }) } else { Ok(()) }
     }
 
     pub(super) fn nested_of(&self, series: usize) -> usize {
@@ -590,7 +583,10 @@ impl LeafState {
     /// The sorted numbers of the series that can affect the top `k`. Known in advance only for counts in an instant query.
     fn contenders(&self, Top { smallest, k }: Top) -> Option<Vec<usize>> {
         let sums = if self.leaf.value.counts_bytes() { &self.bytes } else { &self.rows };
-        let values = sums.iter().map(|sum| sum.only_sum().map(|sum| self.leaf.result(sum))).collect::<Option<Vec<f64>>>()?;
+        let mut values = Vec::with_capacity(sums.len());
+        for sum in sums {
+            values.push(self.leaf.result(sum.only_sum()?));
+        }
         let key = |number| self.series.key(number);
         contenders(smallest, k, &values, |a, b| self.leaf.key.compare(key(a), key(b)))
     }
@@ -613,6 +609,22 @@ impl Top {
         let k = usize::try_from(parameter.unwrap_or(1).min(bound)).unwrap_or(usize::MAX);
         Top { smallest: op == VectorOp::Bottomk, k }
     }
+}
+
+/// Merges each of `theirs` into the series of its number. New series must come in order. Returns the growth of nested memory.
+fn merge_by_series<T>(mine: &mut Vec<T>, theirs: Vec<T>, numbers: &[u32], bytes: impl Fn(&T) -> usize, merge: impl Fn(&mut T, T)) -> isize {
+    let mut grown = 0;
+    for (theirs, number) in theirs.into_iter().zip(numbers) {
+        if let Some(mine) = mine.get_mut(*number as usize) {
+            grown -= bytes(mine) as isize;
+            merge(mine, theirs);
+            grown += bytes(mine) as isize;
+        } else {
+            grown += bytes(&theirs) as isize;
+            mine.push(theirs);
+        }
+    }
+    grown
 }
 
 /// The value in `slot`, computed on first use.
@@ -658,11 +670,24 @@ fn keying<'a>(leaf: &RangeLeaf, batch: &Batch<'a>) -> Keying<'a> {
     match (relevant.next(), relevant.next()) {
         (None, _) => Keying::One,
         (Some(column), None) => match batch.columns[column].dictionary() {
-            Some((ids, words)) => Keying::Word { column, ids, words },
-            None => Keying::Row,
+            Some((ids, words)) => Keying::Word { column, ids: ids[batch.column_offset..][..batch.len()].into(), words },
+            None => few_words(batch, column).unwrap_or(Keying::Row),
         },
         _ => Keying::Row,
     }
+}
+
+/// Makes a dictionary for a column without one, as in memtables, if it has few values.
+fn few_words<'a>(batch: &Batch<'a>, column: usize) -> Option<Keying<'a>> {
+    let (mut ids, mut words) = (vec![0; batch.len()], vec![&[][..]]);
+    for (row, value) in batch.columns[column].present(batch.column_offset..batch.column_offset + batch.len()) {
+        let id = words.iter().position(|word| *word == value).unwrap_or(words.len());
+        if id == words.len() {
+            (id < TALLY_WORDS).then(|| words.push(value))?;
+        }
+        ids[row - batch.column_offset] = id as u32;
+    }
+    Some(Keying::Word { column, ids: ids.into(), words })
 }
 
 /// Whether levels are needed in addition to stream labels, or `None` if other metadata may be needed. `metadata` lists all possible names.

@@ -21,7 +21,7 @@ struct Slot {
 }
 
 impl SeriesTable {
-    pub(crate) fn reserve(&mut self, more: usize) {
+    fn reserve(&mut self, more: usize) {
         self.slots.reserve(more, |slot| KeyHash(slot.hash).wide());
     }
 
@@ -47,6 +47,30 @@ impl SeriesTable {
         self.slots.insert_unique(hash.wide(), slot, |slot| KeyHash(slot.hash).wide());
         self.keys.extend_from_slice(key);
         self.ends.push(self.keys.len());
+    }
+
+    /// Adds the keys of `other` in their order, and returns the number that each has here. Walks both hash tables from one end to the other,
+    /// which avoids most cache misses, and hashes no key again.
+    pub(crate) fn absorb(&mut self, other: &SeriesTable) -> Vec<u32> {
+        let (mut numbers, mut new) = (vec![u32::MAX; other.len()], Vec::with_capacity(other.len()));
+        for theirs in &other.slots {
+            let same = |slot: &Slot| slot.hash == theirs.hash && self.key(slot.number as usize) == other.key(theirs.number as usize);
+            match self.slots.find(KeyHash(theirs.hash).wide(), same) {
+                Some(slot) => numbers[theirs.number as usize] = slot.number,
+                None => new.push(*theirs),
+            }
+        }
+        for (theirs, number) in numbers.iter_mut().enumerate().filter(|(_, number)| **number == u32::MAX) {
+            *number = self.len() as u32;
+            self.keys.extend_from_slice(other.key(theirs));
+            self.ends.push(self.keys.len());
+        }
+        self.reserve(new.len());
+        for Slot { hash, number } in new {
+            self.slots
+                .insert_unique(KeyHash(hash).wide(), Slot { hash, number: numbers[number as usize] }, |slot| KeyHash(slot.hash).wide());
+        }
+        numbers
     }
 
     #[inline]

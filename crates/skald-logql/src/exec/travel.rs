@@ -5,60 +5,66 @@ use super::samples::{Samples, SentSegment};
 use super::steps::{Differences, Span};
 use prost::Message;
 
+/// Part of the signature. Raise it with any change to the encoding.
+const ENCODING: u32 = 2;
+
+/// Flat lists, so that a series needs no allocation.
 #[derive(Message)]
 struct SentState {
-    #[prost(message, repeated, tag = "1")]
-    series: Vec<SentSeries>,
-}
-
-#[derive(Message)]
-struct SentSeries {
     #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
+    keys: Vec<u8>,
+    /// For each series, its length in `keys`, `rows`, `bytes` and `segments`.
+    #[prost(uint32, repeated, tag = "2")]
+    lengths: Vec<u32>,
     /// Alternating step numbers and changes.
-    #[prost(sint64, repeated, tag = "2")]
-    rows: Vec<i64>,
     #[prost(sint64, repeated, tag = "3")]
+    rows: Vec<i64>,
+    #[prost(sint64, repeated, tag = "4")]
     bytes: Vec<i64>,
-    #[prost(message, repeated, tag = "4")]
+    #[prost(message, repeated, tag = "5")]
     segments: Vec<SentSegment>,
 }
 
 impl RangeLeaf {
     /// Two processes can exchange states if their signatures match, which means the same plan and the same release.
     pub fn signature(&self) -> String {
-        format!("{} {:?} {:?}", env!("CARGO_PKG_VERSION"), self.windows, self.fragment)
+        format!("{} {ENCODING} {:?} {:?}", env!("CARGO_PKG_VERSION"), self.windows, self.fragment)
     }
 }
 
 impl LeafState {
     /// `None` if an entry had an error.
     pub fn encode(self) -> Option<Vec<u8>> {
-        let changes = |counts: Option<&Differences>| {
-            let mut changes = Vec::new();
-            counts.iter().for_each(|counts| counts.each_change(|step, amount| changes.extend([i64::from(step), amount])));
-            changes
-        };
-        let mut samples = self.samples.into_iter();
-        let series = (0..self.series.len()).map(|number| SentSeries {
-            key: self.series.key(number).to_vec(),
-            rows: changes(self.rows.get(number)),
-            bytes: changes(self.bytes.get(number)),
-            segments: samples.next().map(Samples::into_sent).unwrap_or_default(),
-        });
-        self.failed.is_none().then(|| SentState { series: series.collect() }.encode_to_vec())
+        let (mut sent, mut samples) = (SentState::default(), self.samples.into_iter());
+        for number in 0..self.series.len() {
+            let put = |counts: &[Differences], out: &mut Vec<i64>| {
+                let before = out.len();
+                counts.get(number).inspect(|counts| counts.each_change(|step, amount| out.extend([i64::from(step), amount])));
+                out.len() - before
+            };
+            let (key, segments) = (self.series.key(number), samples.next().map(Samples::into_sent).unwrap_or_default());
+            let lengths = [key.len(), put(&self.rows, &mut sent.rows), put(&self.bytes, &mut sent.bytes), segments.len()];
+            sent.lengths.extend(lengths.map(|len| len as u32));
+            sent.keys.extend_from_slice(key);
+            sent.segments.extend(segments);
+        }
+        self.failed.is_none().then(|| sent.encode_to_vec())
     }
 
     /// Adds an encoded state of the same leaf and part. `None` if the bytes are invalid.
     pub fn with_encoded(mut self, bytes: &[u8]) -> Option<Self> {
         let steps = self.windows.steps.count();
-        for sent in SentState::decode(bytes).ok()?.series {
-            let series = self.series_of(&sent.key).ok()?;
+        let sent = SentState::decode(bytes).ok()?;
+        let (mut keys, mut rows, mut bytes, mut segments) = (&sent.keys[..], &sent.rows[..], &sent.bytes[..], sent.segments.into_iter());
+        for lengths in sent.lengths.as_chunks().0 {
+            let [key_len, rows_len, bytes_len, segments_len] = lengths.map(|len| len as usize);
+            let series = self.series_of(keys.split_off(..key_len)?).ok()?;
             let before = self.nested_of(series);
             if let LeafValue::Folded(fold) = self.leaf.value {
-                self.samples[series].merge(fold, Samples::from_sent(sent.segments, steps)?);
+                let segments = (0..segments_len).map(|_| segments.next()).collect::<Option<_>>()?;
+                self.samples[series].merge(fold, Samples::from_sent(segments, steps)?);
             }
-            for (counts, changes) in [(&mut self.rows, sent.rows), (&mut self.bytes, sent.bytes)] {
+            for (counts, changes) in [(&mut self.rows, rows.split_off(..rows_len)?), (&mut self.bytes, bytes.split_off(..bytes_len)?)] {
                 for [step, amount] in changes.as_chunks().0 {
                     let first = usize::try_from(*step).ok().filter(|step| *step <= steps)?;
                     counts.get_mut(series)?.add(Span { first, end: steps, until: i64::MAX }, *amount, steps);
@@ -66,6 +72,6 @@ impl LeafState {
             }
             self.nested = self.nested + self.nested_of(series) - before;
         }
-        Some(self)
+        keys.is_empty().then_some(self)
     }
 }
