@@ -64,6 +64,8 @@ pub struct Tailer {
     polled: Vec<FileId>,
     /// Readings whose file just left its path.
     moved: Vec<FileId>,
+    /// Paths that were empty after a rotation, each with the last files seen there. More may come and go before the next look.
+    vacated: FxHashMap<Arc<Path>, Vec<FileId>>,
     turns: Turns,
     stalled: bool,
     scans: u32,
@@ -103,6 +105,7 @@ impl Tailer {
             paused: Vec::new(),
             polled: Vec::new(),
             moved: Vec::new(),
+            vacated: FxHashMap::default(),
             stalled: false,
             scans: 0,
             last_scan: Duration::ZERO,
@@ -161,6 +164,7 @@ impl Tailer {
         self.follow_moved(lines);
         if now >= *self.forget_due.get_or_insert(now + FORGET_PERIOD) {
             self.forget(lines);
+            self.vacated.retain(|_, ids| ids.iter().any(|id| self.readings.contains_key(id)));
         }
         self.end_pauses();
         self.read(lines);

@@ -118,7 +118,12 @@ impl Tailer {
     fn found_new(&mut self, target: &Arc<Target>, path: Arc<Path>, meta: &Metadata, lines: &mut dyn Lines) {
         let unwanted = self.unwanted.get(&(meta.dev(), meta.ino())).into_iter().flatten().filter_map(|id| self.readings.get(id));
         let Some(old) = unwanted.min_by_key(|reading| reading.target.key != target.key).map(|reading| reading.id) else {
-            self.begin(target, path, Start::Known, lines);
+            self.begin(target, path.clone(), Start::Known, lines);
+            for before in self.vacated.remove(&path).unwrap_or_default() {
+                if self.readings.get(&before).is_some_and(|reading| !reading.is_at()) {
+                    self.begin_between(before, lines);
+                }
+            }
             return;
         };
         let Some(reading) = self.readings.get_mut(&old) else { return };

@@ -160,7 +160,7 @@ impl Tailer {
     }
 
     /// Starts reading files that followed this reading's file at its path, but were rotated away before being seen.
-    fn begin_between(&mut self, id: FileId, lines: &mut dyn Lines) {
+    pub(super) fn begin_between(&mut self, id: FileId, lines: &mut dyn Lines) {
         let Some(reading) = self.readings.get(&id) else { return };
         let Some(own) = content_meta(reading) else { return };
         let (target, path, fingerprint, packed) =
@@ -172,17 +172,19 @@ impl Tailer {
                 && is_younger(sibling, &own, packed)
                 && !is_copy(sibling, fingerprint)
         });
-        if between.is_empty() {
-            return;
-        }
+        let mut newest = None;
         for sibling in between {
             // Siblings come newest first and each goes to the front of the queue, so the oldest is read first.
             if let Some(reading) = self.rotated_reading(&target, &path, &sibling) {
                 let id = self.insert(reading, lines);
                 self.read_first(id);
+                newest.get_or_insert(id);
             }
         }
-        if let Some(reading) = self.readings.get_mut(&id) {
+        if !self.paths.contains_key(&path) {
+            self.vacated.entry(path).or_default().push(newest.unwrap_or(id));
+        }
+        if let Some(reading) = self.readings.get_mut(&id).filter(|_| newest.is_some()) {
             reading.queued = true;
             self.ready.retain(|other| *other != id);
             self.ready.push_front(id);

@@ -179,6 +179,19 @@ fn holes_left_by_a_writer_that_goes_on_in_a_truncated_file_are_no_lines() {
 }
 
 #[test]
+fn a_file_is_read_that_came_and_went_after_a_look_at_the_empty_path() {
+    Bench::both("a.log", |mut bench| {
+        bench.write("a.log", text(0, 2));
+        bench.go().rename("a.log", "a.log.1");
+        bench.go().write("a.log", text(2, 2));
+        bench.rename("a.log.1", "a.log.2");
+        bench.rename("a.log", "a.log.1");
+        bench.write("a.log", text(4, 2));
+        assert_eq!(bench.go().drain().drain().taken_sorted(), texts(0, 6));
+    });
+}
+
+#[test]
 fn files_that_were_rotated_twice_between_two_looks_are_all_read() {
     Bench::both("a.log", |mut bench| {
         bench.write("a.log.2", text(900, 1));
