@@ -205,6 +205,30 @@ BREAKS = [
         "== Some(MemberState::Leaving)",
         "== Some(MemberState::Leaving) && !BROKEN",
     ),
+    Break(
+        "a ring with only joining members gives no complete answer",
+        "crates/skald-ring/src/view.rs",
+        "self.is_working() &&",
+        "(BROKEN || self.is_working()) &&",
+    ),
+    Break(
+        "a replica is left out only where its tallies are those of another",
+        "crates/skald-rpc/src/copies.rs",
+        "known.contains(&tally.sum)",
+        "known.contains(&tally.sum) || (BROKEN && !known.is_empty())",
+    ),
+    Break(
+        "tallies do not cover what an ingester took before its restart",
+        "crates/skald-ingester/src/tallies.rs",
+        "get_or_insert(generation)",
+        "get_or_insert(if BROKEN { Generation(0) } else { generation })",
+    ),
+    Break(
+        "if the replica chosen by tallies fails, all are asked again",
+        "crates/skald-replicas/src/select.rs",
+        "Ok(()) => {}",
+        "Ok(()) => {} Err(_) if BROKEN => {}",
+    ),
 ]
 
 

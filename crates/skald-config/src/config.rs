@@ -229,6 +229,7 @@ settings! {
     pub struct IngesterConfig {
         /// Memory for unflushed entries. When it runs out, generations are sealed early, and then pushes get 503. Default: a quarter of
         /// `memory_limit`, at most 8GB. Larger tolerates a slow disk or store for longer.
+        /// Queriers and rulers of a cluster cache unflushed entries up to this size.
         pub memory_budget: ByteSize,
         /// When in-memory entries are flushed to data objects.
         pub generation: GenerationConfig,
@@ -288,7 +289,8 @@ settings! {
         /// Cache for index files and object footers, half for each. Default: a twentieth of `memory_limit`, at most 1GB. Larger means fewer
         /// reads from the store.
         pub footer_cache_size: ByteSize,
-        /// Cache for filter pages. Default: a twentieth of `memory_limit`, at most 2GB. Larger speeds up searches for rare strings over
+        /// Cache for filter pages. A quarter of it holds recently read parts of blocks.
+        /// Default: a twentieth of `memory_limit`, at most 2GB. Larger speeds up searches for rare strings over
         /// more data.
         pub filter_cache_size: ByteSize,
         /// Cache for per-object results of metric queries; 0 disables it. Default: a twentieth of `memory_limit`, at most 1GB. Larger

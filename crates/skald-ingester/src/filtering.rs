@@ -16,7 +16,7 @@ pub(crate) fn filtered(
     filters: LineFilters,
     pool: Arc<dyn CpuPool>,
 ) -> BoxStream<'static, Result<SelectedRows, SelectError>> {
-    let filters = Arc::new(filters);
+    let (filters, threads) = (Arc::new(filters), pool.threads());
     let run = move |mut rows: SelectedRows| {
         let (filters, pool) = (filters.clone(), pool.clone());
         let job = move || {
@@ -25,7 +25,7 @@ pub(crate) fn filtered(
         };
         async move { run_on_pool(pool.as_ref(), job).await.map_err(|stopped| SelectError::Unavailable(stopped.to_string())) }
     };
-    stream::iter(all.into_iter().flat_map(jobs)).then(run).boxed()
+    stream::iter(all.into_iter().flat_map(jobs)).map(run).buffered(threads).boxed()
 }
 
 fn jobs(SelectedRows { disk, generation, streams }: SelectedRows) -> Vec<SelectedRows> {

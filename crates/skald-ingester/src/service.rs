@@ -308,7 +308,13 @@ impl skald_rpc::Ingester for Ingester {
             false => (Vec::new(), Duration::MAX),
         };
         let streams: usize = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
-        let steps = streams + tallied.as_ref().map_or(0, Snapshot::stream_count);
+        // Comparing replicas may hash or copy rows.
+        let rows = if matches!(replication, Replication::Ignore) || streams == 0 {
+            0
+        } else {
+            memtables.iter().map(|memtable| memtable.rows()).sum()
+        };
+        let steps = streams + rows as usize + tallied.as_ref().map_or(0, Snapshot::stream_count);
         let steps = if Selectors::are_at_hand(&selectors) && (line_filters.is_empty() || streams == 0) { steps } else { usize::MAX };
         let disk = self.inner.known_as;
         let select = move || {
@@ -403,7 +409,7 @@ mod tests {
 
     /// Waits for its first push, on a pool that is busy for ever.
     fn ingester(world: &SimWorld) -> Ingester {
-        let sizes = CacheSizes { footers: 1, pages: 1, indexes: 1 };
+        let sizes = CacheSizes { footers: 1, pages: 1, parts: 0, indexes: 1 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let opened = Catalog::open(Arc::new(MemoryStore::new()), world.clock.clone(), sizes, metrics).now_or_never();
         let (ingester, found) = Ingester::open(Parts {

@@ -136,7 +136,7 @@ impl Snapshot {
                 }
             }
         }
-        Tallies { since: self.since, list, withheld: None }
+        Tallies { since: self.since, list, withheld: Vec::new() }
     }
 }
 

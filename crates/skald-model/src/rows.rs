@@ -1,11 +1,13 @@
 use crate::{Column, ColumnBuilder, ColumnsBuilder, PresentColumns, Timestamp};
 use std::ops::Range;
+use std::sync::OnceLock;
+use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128, xxh3_128_with_seed};
 
 /// Entries of one stream as columns: timestamps, lines end to end, and one column per metadata name.
 ///
 /// Rows keep the order in which they were added. Lines are bytes; they are text in practice. An entry's identity is its timestamp, line and the
 /// columns that are not derived.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, Eq)]
 pub struct Rows {
     timestamps: Vec<i64>,
     line_ends: Vec<u32>,
@@ -14,6 +16,14 @@ pub struct Rows {
     /// Every query asks for these two, of each chunk in memory.
     time_span: Option<(Timestamp, Timestamp)>,
     may_repeat: bool,
+    fingerprint: OnceLock<[u8; 16]>,
+}
+
+impl PartialEq for Rows {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.timestamps, &self.line_ends, &self.lines, &self.columns)
+            == (&other.timestamps, &other.line_ends, &other.lines, &other.columns)
+    }
 }
 
 /// Why columns do not fit together.
@@ -56,7 +66,7 @@ impl Rows {
         let ends =
             if may_repeat { timestamps.iter().min().zip(timestamps.iter().max()) } else { timestamps.first().zip(timestamps.last()) };
         let time_span = ends.map(|(min, max)| (Timestamp(*min), Timestamp(*max)));
-        Rows { timestamps, line_ends, lines, columns, time_span, may_repeat }
+        Rows { timestamps, line_ends, lines, columns, time_span, may_repeat, fingerprint: OnceLock::new() }
     }
 
     pub fn len(&self) -> usize {
@@ -97,6 +107,23 @@ impl Rows {
     /// Earliest and latest timestamp, `None` without rows.
     pub fn time_span(&self) -> Option<(Timestamp, Timestamp)> {
         self.time_span
+    }
+
+    /// A hash of the whole contents, however the columns are laid out. Computed once.
+    pub fn fingerprint(&self) -> u128 {
+        u128::from_le_bytes(*self.fingerprint.get_or_init(|| {
+            let mut metadata = 0u128;
+            for column in &self.columns {
+                let seed = xxh3_64_with_seed(column.name().as_bytes(), column.is_derived().into());
+                // The row is not part of the seed, since small changes of seed and value can cancel out.
+                let pair = |(row, value)| xxh3_128([xxh3_128_with_seed(value, seed), row as u128].map(u128::to_le_bytes).as_flattened());
+                metadata = column.present(0..self.len()).map(pair).fold(metadata, u128::wrapping_add);
+            }
+            let times: Vec<_> = self.timestamps.iter().map(|at| at.to_le_bytes()).collect();
+            let ends: Vec<_> = self.line_ends.iter().map(|end| end.to_le_bytes()).collect();
+            let parts = [xxh3_128(times.as_flattened()), xxh3_128(ends.as_flattened()), xxh3_128(&self.lines), metadata];
+            xxh3_128(parts.map(u128::to_le_bytes).as_flattened()).to_le_bytes()
+        }))
     }
 
     /// False if timestamps strictly increase, so that no entry can be here twice.

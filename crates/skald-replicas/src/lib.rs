@@ -5,6 +5,7 @@
 //! this, and an incomplete result names the missing members.
 
 mod asking;
+mod chunks;
 mod limits;
 mod member;
 mod members;
@@ -47,6 +48,8 @@ pub struct Parts {
     pub limits: Arc<dyn TenantLimits>,
     pub clock: Arc<dyn Clock>,
     pub spawner: Arc<dyn Spawner>,
+    /// Memory for copies of the ingesters' unflushed entries.
+    pub cache_bytes: u64,
     pub metrics: Metrics,
 }
 
@@ -62,13 +65,23 @@ struct Inner {
     clock: Arc<dyn Clock>,
     spawner: Arc<dyn Spawner>,
     changes: views::Changes,
+    chunks: chunks::ChunkCache,
 }
 
 impl Replicas {
     pub fn new(parts: Parts) -> Self {
-        let Parts { views, numbers, connect, limits, clock, spawner, metrics } = parts;
+        let Parts { views, numbers, connect, limits, clock, spawner, cache_bytes, metrics } = parts;
         let members = Members::new(connect, clock.clone(), metrics);
-        Replicas(Arc::new(Inner { views, numbers, members, limits, clock, spawner, changes: views::Changes::default() }))
+        Replicas(Arc::new(Inner {
+            views,
+            numbers,
+            members,
+            limits,
+            clock,
+            spawner,
+            changes: views::Changes::default(),
+            chunks: chunks::ChunkCache::new(cache_bytes),
+        }))
     }
 }
 

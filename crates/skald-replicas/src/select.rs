@@ -118,19 +118,28 @@ impl Inner {
         let (mut known, mut calls) = (Default::default(), Vec::new());
         for (disk, answer) in &mut asked.answers {
             let [covered] = &mut answer.0.covered[..] else { continue };
-            let Some(tallies) = covered.tallies.take() else { continue };
+            self.chunks.keep_only(*disk, &covered.generations);
+            let Some(mut tallies) = covered.tallies.take() else { continue };
             let copies = Arc::new(Copies::find(&tallies, &mut known));
             covered.copies = Some(copies.clone());
-            if !copies.leave_withheld_rows(&tallies) {
+            tallies.withheld.retain(|chunk| copies.need(chunk));
+            let mut collected = self.chunks.look_up(tenant, *disk, &tallies.withheld);
+            if collected.is_all_cached() {
+                answer.1.extend(collected.into_rows());
                 continue;
             }
             let member = asked.view.members.iter().find(|member| member.disk == *disk);
             let member = member.ok_or_else(|| SelectError::Unavailable("an ingester has left".to_owned()))?;
             let contact = self.members.contact(&member.address).map_err(SelectError::Unavailable)?;
-            let request = SelectRequest { replication: Replication::Skip(copies.clone()), ..request.clone() };
+            let request = SelectRequest {
+                replication: Replication::Skip { copies: copies.clone(), cached: std::mem::take(&mut collected.cached) },
+                ..request.clone()
+            };
             let second = self.select_from(member, contact, tenant, request, room);
             calls.push(async move {
-                *answer = second.await?;
+                let (selected, fetched) = second.await?;
+                self.chunks.fill(tenant, &mut collected, fetched);
+                *answer = (selected, collected.into_rows());
                 answer.0.covered.iter_mut().for_each(|covered| covered.copies = Some(copies.clone()));
                 Ok(())
             });

@@ -137,6 +137,7 @@ impl Cluster {
             limits: Arc::new(Limits::default()),
             clock: world.clock.clone(),
             spawner: world.spawner.clone(),
+            cache_bytes: 1 << 20,
             metrics: Metrics::register(&mut Default::default()),
         });
         Cluster { world, replicas, nodes, ring, numbers }

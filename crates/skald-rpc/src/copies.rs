@@ -2,7 +2,7 @@
 
 use crate::SelectedRows;
 use rustc_hash::{FxHashMap, FxHashSet};
-use skald_model::{Generation, Labels, TimeRange, Timestamp};
+use skald_model::{Generation, GenerationPart, Labels, Rows, StreamChunks, TimeRange, Timestamp};
 use std::sync::Arc;
 
 /// What a select does about entries that other ingesters have too.
@@ -12,21 +12,73 @@ pub enum Replication {
     Ignore,
     /// Send [`Tallies`], and withhold the rows if they take more than this many bytes.
     Tally { rows_max: u64 },
-    /// Leave these rows out.
-    Skip(Arc<Copies>),
+    /// Leave out the copies, and the chunks that the caller has. Each piece of the answer has at most one chunk of a stream, so that chunks
+    /// arrive as they are.
+    Skip { copies: Arc<Copies>, cached: FxHashSet<ChunkId> },
 }
 
 impl Replication {
     /// Removes the rows that an ingester is not to send.
     pub fn apply(&self, rows: &mut Vec<SelectedRows>, tallies: Option<&mut Tallies>) {
         match (self, tallies) {
-            (Replication::Skip(copies), _) => rows.iter_mut().for_each(|rows| copies.strip(rows)),
+            (Replication::Skip { copies, cached }, _) => {
+                for mut of_generation in std::mem::take(rows) {
+                    for StreamChunks { labels, chunks } in of_generation.streams.iter_mut().filter(|_| !cached.is_empty()) {
+                        chunks.retain(|chunk| !cached.contains(&ChunkId::of(labels, chunk)));
+                    }
+                    copies.strip(&mut of_generation);
+                    rows.extend(chunk_by_chunk(of_generation));
+                }
+            }
             (Replication::Tally { rows_max }, Some(tallies)) if rows.iter().map(SelectedRows::bytes).sum::<u64>() > *rows_max => {
-                tallies.withheld = rows.drain(..).map(|rows| rows.generation.generation).min();
+                for SelectedRows { generation, streams, .. } in rows.drain(..) {
+                    for StreamChunks { labels, chunks } in streams {
+                        let withheld =
+                            |chunk: &Arc<Rows>| Some(Withheld { generation, id: ChunkId::of(&labels, chunk), times: chunk.time_span()? });
+                        tallies.withheld.extend(chunks.iter().filter_map(withheld));
+                    }
+                }
             }
             (Replication::Tally { .. } | Replication::Ignore, _) => {}
         }
     }
+}
+
+/// The first piece has the first chunk of each stream, and so on.
+fn chunk_by_chunk(SelectedRows { disk, generation, streams }: SelectedRows) -> Vec<SelectedRows> {
+    let mut pieces = Vec::new();
+    for StreamChunks { labels, chunks } in streams {
+        pieces.resize_with(pieces.len().max(chunks.len()), || SelectedRows { disk, generation, streams: Vec::new() });
+        pieces
+            .iter_mut()
+            .zip(chunks)
+            .for_each(|(piece, chunk)| piece.streams.push(StreamChunks { labels: labels.clone(), chunks: vec![chunk] }));
+    }
+    pieces
+}
+
+/// Names a chunk of a memtable by what it holds, so a cached chunk can never be stale.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct ChunkId {
+    /// [`Labels::wide_fingerprint`]
+    pub stream: u128,
+    /// [`Rows::fingerprint`]
+    pub rows: u128,
+}
+
+impl ChunkId {
+    pub fn of(labels: &Labels, rows: &Rows) -> Self {
+        ChunkId { stream: labels.wide_fingerprint(), rows: rows.fingerprint() }
+    }
+}
+
+/// A selected chunk that was not sent.
+#[derive(Debug, Clone, Copy)]
+pub struct Withheld {
+    pub generation: GenerationPart,
+    pub id: ChunkId,
+    /// Of its earliest and latest row.
+    pub times: (Timestamp, Timestamp),
 }
 
 /// The digest of some entries that an ingester took, in memory or flushed since. They include all that it took for the stream from the
@@ -58,8 +110,8 @@ pub struct Tallies {
     /// Grouped by stream and hour. Besides the total, an hour has its sums before each of the latest pushes, which may not have reached
     /// all replicas yet.
     pub list: Vec<Tally>,
-    /// If the rows were too many to send, their oldest generation.
-    pub withheld: Option<Generation>,
+    /// All selected chunks, by generation and stream, if they were too many to send.
+    pub withheld: Vec<Withheld>,
 }
 
 /// The entries of one ingester that a query gets from others.
@@ -69,12 +121,14 @@ pub struct Copies {
     pub since: Generation,
     /// By [`Tally::stream`], the only times that must be read. Other streams are read whole.
     pub streams: FxHashMap<u128, Vec<TimeRange>>,
+    /// No stream has to be read before this time.
+    pub needed_from: Timestamp,
 }
 
 impl Copies {
     /// Finds the entries of `tallies` whose sums are `known` from the ingesters before it, and adds its own sums.
     pub fn find(tallies: &Tallies, known: &mut FxHashSet<u128>) -> Self {
-        let mut streams = FxHashMap::default();
+        let (mut streams, mut needed_from) = (FxHashMap::default(), Timestamp::MAX);
         for of_stream in tallies.list.chunk_by(|one, two| one.stream == two.stream) {
             let (mut own, mut has_copies) = (Vec::new(), false);
             for of_hour in of_stream.chunk_by(|one, two| one.hour == two.hour) {
@@ -83,28 +137,27 @@ impl Copies {
                 own.extend((!rest.is_empty()).then_some(rest));
                 has_copies |= until.is_some();
             }
+            needed_from = own.iter().map(|range| range.start).fold(needed_from, Timestamp::min);
             streams.extend(has_copies.then_some((of_stream[0].stream, own)));
         }
         known.extend(tallies.list.iter().map(|tally| tally.sum));
-        Copies { since: tallies.since, streams }
+        Copies { since: tallies.since, streams, needed_from }
     }
 
-    /// Whether the ingester withheld rows that may not be copies.
-    pub fn leave_withheld_rows(&self, tallies: &Tallies) -> bool {
-        let is_needed = |tally: &Tally| self.streams.get(&tally.stream).is_none_or(|needed| !needed.is_empty());
-        tallies.withheld.is_some_and(|oldest| oldest < self.since || tallies.list.iter().any(is_needed))
+    /// Whether a chunk may have rows that are no copies.
+    pub fn need(&self, Withheld { generation, id, times: (min, max) }: &Withheld) -> bool {
+        self.needed(generation.generation, id.stream).is_none_or(|needed| needed.iter().any(|range| range.overlaps(*min, *max)))
     }
 
     /// The times that must be read of a stream, in a source whose oldest rows are of `generation`. `None` means all.
-    pub fn needed(&self, generation: Generation, labels: &Labels) -> Option<&[TimeRange]> {
-        let may_have_copies = generation >= self.since && !self.streams.is_empty();
-        may_have_copies.then(|| self.streams.get(&labels.wide_fingerprint()))?.map(Vec::as_slice)
+    pub fn needed(&self, generation: Generation, stream: u128) -> Option<&[TimeRange]> {
+        self.streams.get(&stream).filter(|_| generation >= self.since).map(Vec::as_slice)
     }
 
     /// Removes the copies from `rows`.
     pub fn strip(&self, rows: &mut SelectedRows) {
         rows.streams.retain_mut(|stream| {
-            let Some(needed) = self.needed(rows.generation.generation, &stream.labels) else { return true };
+            let Some(needed) = self.needed(rows.generation.generation, stream.labels.wide_fingerprint()) else { return true };
             stream.chunks.retain_mut(|chunk| {
                 if !chunk.time_span().is_some_and(|(min, max)| needed.iter().any(|range| range.overlaps(min, max))) {
                     return false;

@@ -140,7 +140,7 @@ pub struct SelectedRows {
     /// The disk of the ingester that holds them.
     pub disk: DiskId,
     pub generation: GenerationPart,
-    /// Each stream of the part appears in only one piece, with all its chunks.
+    /// Each stream of the part appears in only one piece, with all its chunks, except under [`Replication::Skip`].
     pub streams: Vec<StreamChunks>,
 }
 

@@ -12,7 +12,7 @@ mod tail;
 mod trace;
 mod view;
 
-pub use copies::{Copies, Replication, Tallies, Tally};
+pub use copies::{ChunkId, Copies, Replication, Tallies, Tally, Withheld};
 pub use fragment::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun};
 pub use frame::Frame;
 pub use grpc::{CallSettings, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};

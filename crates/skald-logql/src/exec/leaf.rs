@@ -417,8 +417,7 @@ impl LeafState {
         match self.leaf.value {
             LeafValue::Folded(_) => self.samples.push(Samples::default()),
             value => {
-                // Unlike `push`, this builds the value in place.
-                self.rows.extend((0..1).map(|_| Differences::new(steps)));
+                self.rows.push(Differences::new(steps));
                 if value.counts_bytes() {
                     self.bytes.push(Differences::new(steps));
                 }
@@ -435,6 +434,7 @@ impl LeafState {
         self.scratch.changed_line_len().unwrap_or(original) as u64
     }
 
+    #[inline]
     fn add(&mut self, series: usize, span: Span, rows: u64, bytes: u64) {
         let steps = self.windows.steps.count();
         let mut grown = self.rows[series].add(span, rows as i64, steps);

@@ -150,8 +150,15 @@ pub(crate) fn sorted_names(names: &[String]) -> Vec<String> {
 
 #[inline]
 fn first_difference<'a>(one: &'a [u8], two: &'a [u8]) -> Option<(&'a u8, &'a u8)> {
-    let equal = 8 * one.as_chunks::<8>().0.iter().zip(two.as_chunks::<8>().0).take_while(|(one, two)| one == two).count();
-    one[equal..].iter().zip(&two[equal..]).find(|(one, two)| one != two)
+    let mut at = 0;
+    for (these, those) in one.as_chunks::<8>().0.iter().zip(two.as_chunks::<8>().0) {
+        let differing = u64::from_le_bytes(*these) ^ u64::from_le_bytes(*those);
+        at += differing.trailing_zeros() as usize / 8;
+        if differing != 0 {
+            break;
+        }
+    }
+    one[at..].iter().zip(&two[at..]).find(|(one, two)| one != two)
 }
 
 /// Sets `out` to a key of [`SeriesKey::By`] with another value for the label at `position`.
@@ -194,7 +201,7 @@ mod tests {
     }
 
     const NAMES: [&str; 7] = ["a", "app", "b", "b_extracted", "detected_level", ERROR, ERROR_DETAILS];
-    const VALUES: [&[u8]; 5] = [b"", b"1", b"22", b"\xff", b"\xef\xbf\xbd"];
+    const VALUES: [&[u8]; 7] = [b"/api/v1/carts/9000", b"/api/v1/cards/9999", b"", b"1", b"22", b"\xff", b"\xef\xbf\xbd"];
 
     fn event() -> impl Strategy<Value = Event> {
         let (name, value) = (0..NAMES.len(), 0..VALUES.len());

@@ -73,7 +73,7 @@ impl<'a> Stencils<'a> {
     #[inline]
     pub(super) fn find<'l>(&self, line: &'l [u8]) -> Option<(usize, Change<'l>)> {
         self.known.iter().find_map(|stencil| {
-            let value = line.strip_prefix(stencil.before)?.strip_suffix(stencil.after)?;
+            let value = between(line, stencil.before, stencil.after)?;
             Some((stencil.series, stencil.change(value)?))
         })
     }
@@ -110,6 +110,29 @@ impl Stencil<'_> {
     }
 }
 
+/// Like `strip_prefix` and `strip_suffix`, without the calls that cost more than comparing a few bytes.
+#[inline]
+fn between<'l>(line: &'l [u8], before: &[u8], after: &[u8]) -> Option<&'l [u8]> {
+    let same = |one: &[u8], two: &[u8]| match one.len() {
+        0..8 => one.iter().zip(two).all(|(one, two)| one == two),
+        8..=16 => one.first_chunk::<8>() == two.first_chunk() && one.last_chunk::<8>() == two.last_chunk(),
+        _ => one == two,
+    };
+    let (start, rest) = line.split_at_checked(before.len())?;
+    let (value, end) = rest.split_at(rest.len().checked_sub(after.len())?);
+    (same(start, before) && same(end, after)).then_some(value)
+}
+
+/// Tests 16 bytes at a time, also at the end.
+#[inline]
+fn all_bytes(text: &[u8], holds: impl Fn(u8) -> bool) -> bool {
+    let all = |bytes: &[u8]| bytes.iter().fold(true, |all, byte| all & holds(*byte));
+    match text.last_chunk::<16>() {
+        Some(last) => all(last) && text.as_chunks::<16>().0.iter().all(|chunk| all(chunk)),
+        None => all(text),
+    }
+}
+
 /// How the open value is written.
 #[derive(Clone, Copy)]
 enum Token {
@@ -127,8 +150,8 @@ impl Token {
         let is_plain = |byte: u8| matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\');
         match (self, text) {
             (_, []) => false,
-            (Token::Quoted, _) => text.iter().fold(true, |all, byte| all & is_plain(*byte)),
-            (Token::Bare, _) => text.iter().fold(true, |all, byte| all & is_plain(*byte) & (*byte != b' ') & (*byte != b'=')),
+            (Token::Quoted, _) => all_bytes(text, is_plain),
+            (Token::Bare, _) => all_bytes(text, |byte| is_plain(byte) & (byte != b' ') & (byte != b'=')),
             (Token::Number, [first, rest @ ..]) => {
                 matches!(first, b'0'..=b'9' | b'-') && rest.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'.')
             }

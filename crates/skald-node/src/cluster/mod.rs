@@ -72,6 +72,7 @@ impl Joined {
             limits,
             clock: seams.clock,
             spawner: seams.spawner,
+            cache_bytes: runtime.config().ingester.memory_budget.0,
             metrics: runtime.metrics().register(skald_replicas::Metrics::register),
         }))
     }

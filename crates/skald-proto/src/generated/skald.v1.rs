@@ -141,7 +141,7 @@ pub struct SelectRequest {
     #[prost(message, optional, tag = "9")]
     pub copies: ::core::option::Option<Copies>,
 }
-/// The entries of an ingester that the caller gets from others.
+/// The entries of an ingester that the caller gets from others, or has cached.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Copies {
     /// The first generation that this applies to.
@@ -149,6 +149,12 @@ pub struct Copies {
     pub since: u64,
     #[prost(message, repeated, tag = "2")]
     pub streams: ::prost::alloc::vec::Vec<CopiedStream>,
+    /// No stream is needed before this time.
+    #[prost(sfixed64, tag = "3")]
+    pub needed_from: i64,
+    /// The two fingerprints of each chunk that the caller has.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub cached: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CopiedStream {
@@ -169,9 +175,10 @@ pub struct Tallies {
     /// before which the sum has all entries of that hour (8).
     #[prost(bytes = "bytes", tag = "2")]
     pub list: ::prost::bytes::Bytes,
-    /// If the rows were too many to send, their oldest generation.
-    #[prost(uint64, optional, tag = "3")]
-    pub withheld: ::core::option::Option<u64>,
+    /// The selected chunks, if they were too many to send. 60 bytes each, little-endian: fingerprints of the stream and of the rows (16 each),
+    /// generation (8), part (4), earliest and latest time (8 each).
+    #[prost(bytes = "bytes", tag = "3")]
+    pub withheld: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectResponse {

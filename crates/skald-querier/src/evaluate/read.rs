@@ -19,11 +19,13 @@ use std::sync::Arc;
 use tracing::{Instrument, instrument};
 
 /// Maximum raw row bytes per job. A single unit may exceed it.
-const JOB_BYTES: u64 = 2 << 20;
+const JOB_BYTES: u64 = 4 << 20;
 /// Decoded bytes of a row without line and metadata.
 const ROW_BYTES: u64 = 16;
 /// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
+/// Work is split into at least this many jobs for each thread, so that they finish at about the same time.
+const JOBS_PER_THREAD: u64 = 3;
 /// A job's memory use, excluding its state, as a multiple of its raw row bytes. Covers stored bytes, decoded rows and parsing copies.
 const JOB_HOLDS: u64 = 8;
 /// Maximum number of concurrent block reads per job.
@@ -70,7 +72,7 @@ impl Reader {
     /// a small total is also spread over the threads.
     fn jobs(&self, bytes: u64) -> (usize, u64) {
         let half = self.work.budget().limit() / 2;
-        let share = (bytes / self.pool.threads() as u64).max(SHARE_MIN);
+        let share = (bytes / (JOBS_PER_THREAD * self.pool.threads() as u64)).max(SHARE_MIN);
         let job_bytes = JOB_BYTES.min(half / JOB_HOLDS).min(share);
         let fit = half / (JOB_HOLDS * job_bytes).max(1);
         (usize::try_from(fit).unwrap_or(usize::MAX).clamp(1, self.pool.threads() * 2), job_bytes)

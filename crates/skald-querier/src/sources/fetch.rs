@@ -12,6 +12,8 @@ use std::sync::Arc;
 
 /// Parts at most this far apart are fetched in one read, including the gap.
 const GAP_MAX: u64 = 16 * 1024;
+/// Only the first reads of a query are cached, so that a scan neither pays for the cache nor empties it.
+const CACHED_PER_QUERY: u64 = 8 << 20;
 
 /// The fetched parts of one block. They and their decoded form stay charged to the budget until this is dropped.
 pub(crate) struct RawBlock {
@@ -62,6 +64,7 @@ pub(crate) struct Fetch {
     extents: Vec<Extent>,
     ranges: Vec<Range<u64>>,
     bytes: u64,
+    read_before: u64,
     held: Held,
 }
 
@@ -80,11 +83,20 @@ impl Fetch {
         let bytes = joined.iter().map(|range| range.end - range.start).sum();
         let decoded: u64 = extents.iter().map(|extent| decoded_bytes(extent, block)).sum();
         let held = work.budget().hold(bytes + decoded)?;
-        Ok(Fetch { extents: extents.iter().map(|extent| **extent).collect(), ranges: joined, bytes, held })
+        Ok(Fetch {
+            extents: extents.iter().map(|extent| **extent).collect(),
+            ranges: joined,
+            bytes,
+            read_before: work.note_read(bytes),
+            held,
+        })
     }
 
     pub(crate) async fn read(self, catalog: &Catalog, open: &OpenObject) -> Result<RawBlock, ReadError> {
-        let Fetch { extents, ranges, bytes, held } = self;
+        let Fetch { extents, ranges, bytes, read_before, held } = self;
+        if let Some(parts) = extents.iter().map(|extent| Some((extent.offset, catalog.cached_part(&open.object, extent)?))).collect() {
+            return Ok(RawBlock { parts, bytes, _held: held });
+        }
         let starts: Vec<u64> = ranges.iter().map(|range| range.start).collect();
         let at = |read: &[Bytes]| starts.iter().copied().zip(read.iter().cloned()).collect::<Vec<_>>();
         let are_whole = |read: &[Bytes]| {
@@ -92,7 +104,11 @@ impl Fetch {
             extents.iter().all(|extent| extent.check(part(&parts, extent)).is_ok())
         };
         let read = catalog.read_checked(&open.object, ranges, are_whole).await?;
-        Ok(RawBlock { parts: at(&read), bytes, _held: held })
+        let parts = at(&read);
+        if read_before < CACHED_PER_QUERY {
+            extents.iter().for_each(|extent| catalog.cache_part(&open.object, extent, part(&parts, extent)));
+        }
+        Ok(RawBlock { parts, bytes, _held: held })
     }
 }
 
@@ -189,5 +205,34 @@ impl BlockRef {
 
     pub(crate) fn damaged(&self, source: FormatError) -> ReadError {
         ReadError::Damaged { path: self.open.object.path.clone(), source }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{World, tenant};
+    use futures::executor::block_on;
+    use skald_model::{Day, Timestamp};
+    use skald_store::TableId;
+
+    #[test]
+    fn intact_parts_from_the_first_reads_of_a_query_are_cached() {
+        let mut world = World::caching(1 << 20, Default::default(), Default::default(), Default::default());
+        world.store(&tenant("t"), &[(skald_testkit::labels(&[("app", "a")]), skald_testkit::rows(&[(1, "one")]))], 1 << 20);
+        let work = || crate::request::work::tests::work(1 << 20);
+        let table = block_on(world.catalog.table(&TableId { tenant: tenant("t"), day: Day::of(Timestamp(1)) })).expect("it was stored");
+        let open = block_on(world.catalog.open_object(&table.objects[0], work().pool().as_ref())).expect("it is intact");
+        let (block, part) = (&open.footer.blocks[0], &open.footer.blocks[0].timestamps);
+        world.catalog.cache_part(&open.object, part, &vec![0xff; part.stored_len as usize]);
+        world.store.take_reads();
+        let reads = |read_before| {
+            let work = work();
+            work.note_read(read_before);
+            let raw = block_on(Fetch::new(&work, block, &[part]).expect("it fits").read(&world.catalog, &open)).expect("it is there");
+            assert!(part.check(raw.part(part)).is_ok());
+            world.store.take_reads().len()
+        };
+        assert_eq!([CACHED_PER_QUERY, 0, 0, CACHED_PER_QUERY].map(reads), [1, 1, 0, 0]);
     }
 }

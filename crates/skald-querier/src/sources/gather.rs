@@ -40,7 +40,7 @@ pub(crate) async fn gather(
             let _store = reader.work.reads_store();
             let tables = Tables::look_up(reader, view.tenant(), range, &in_memory, &HashSet::new()).await;
             let objects = wanted::objects(reader, &matcher, range, tables, &mut sources).await?;
-            tables::open(reader, objects, range).try_collect::<Vec<_>>().await
+            tables::open(reader, objects, |object| in_memory.needed_of(object, range)).try_collect::<Vec<_>>().await
         };
         let opened = look_up.instrument(info_span!("look up objects")).await?;
         found.push((matcher, in_memory, opened));
@@ -149,27 +149,10 @@ impl Builder {
         Ok(())
     }
 
-    /// Drops the streams whose runs are all copies, and returns whether there were any. Single runs stay, because the object's own digests
-    /// may later stand in for another replica.
-    fn drop_copies(&mut self, open: &OpenObject, streams: &mut Vec<(u32, Labels)>, copies: &Copies) -> bool {
-        let Origin::Incoming { first, .. } = open.object.name.origin else { return false };
-        let before = streams.len();
-        streams.retain(|(stream, labels)| {
-            let Some(needed) = copies.needed(first.generation, labels) else { return true };
-            let runs = || open.footer.runs_of(*stream).map(|(_, run)| run).filter(|run| self.range.overlaps(run.min_time, run.max_time));
-            let is_needed = needed.iter().any(|range| runs().any(|run| range.overlaps(run.min_time, run.max_time)));
-            if !is_needed {
-                self.sources.stats.duplicates += runs().map(|run| u64::from(run.rows)).sum::<u64>();
-            }
-            is_needed
-        });
-        streams.len() < before
-    }
-
     fn add_object(&mut self, view: &View, matched: Matched, copies: Option<&Copies>) -> Result<(), QueryError> {
         let Matched { open, mut streams, has_all, held } = matched;
         let (number, range) = (self.sources.objects.len(), self.range);
-        if copies.is_some_and(|copies| self.drop_copies(&open, &mut streams, copies)) {
+        if copies.is_some_and(|copies| !copies.streams.is_empty() && drop_copies(&open, &mut streams, range, copies)) {
             if streams.is_empty() {
                 return Ok(());
             }
@@ -206,6 +189,19 @@ impl Builder {
         self.sources.held.push(held);
         Ok(())
     }
+}
+
+/// Drops the streams whose runs in `range` are all copies, and returns whether there were any. Single runs stay, because the object's own
+/// digests may later stand in for another replica.
+fn drop_copies(open: &OpenObject, streams: &mut Vec<(u32, Labels)>, range: TimeRange, copies: &Copies) -> bool {
+    let Origin::Incoming { first, .. } = open.object.name.origin else { return false };
+    let before = streams.len();
+    streams.retain(|(stream, labels)| {
+        let Some(needed) = copies.needed(first.generation, labels.wide_fingerprint()) else { return true };
+        let runs = || open.footer.runs_of(*stream).map(|(_, run)| run).filter(|run| range.overlaps(run.min_time, run.max_time));
+        needed.iter().any(|needed| runs().any(|run| needed.overlaps(run.min_time, run.max_time)))
+    });
+    streams.len() < before
 }
 
 /// The generation part that an object's earliest rows came from.

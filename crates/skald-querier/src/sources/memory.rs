@@ -6,7 +6,7 @@ use futures::TryStreamExt;
 use skald_logql::exec::Pipeline;
 use skald_model::{DiskId, GenerationPart, TenantId, TimeRange};
 use skald_rpc::{Copies, Covered, Ingester, Replication, SelectError, SelectRequest, Selected, SelectedRows};
-use skald_store::Told;
+use skald_store::{DataObject, Origin, Told};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -24,6 +24,13 @@ pub(crate) struct InMemory {
 }
 
 impl InMemory {
+    /// The part of `range` in which an object may have entries that no other replica provides.
+    pub(crate) fn needed_of(&self, object: &DataObject, range: TimeRange) -> TimeRange {
+        let Origin::Incoming { disk, first, .. } = object.name.origin else { return range };
+        let copies = self.copies.get(&disk).filter(|copies| first.generation >= copies.since);
+        TimeRange { start: copies.map_or(range.start, |copies| copies.needed_from.max(range.start)), ..range }
+    }
+
     /// Cost of visiting every chunk, in steps.
     pub(crate) fn steps(&self) -> usize {
         steps(&self.rows)

@@ -136,13 +136,15 @@ pub(crate) enum Opened {
     Unreadable(String),
 }
 
-/// Opens objects, several at a time.
+/// Opens objects, several at a time. `range_of` gives the times that are wanted of each.
 pub(crate) fn open<'a>(
     reader: &'a Reader,
     objects: Vec<(Arc<DataObject>, StreamChoice)>,
-    range: TimeRange,
+    range_of: impl Fn(&DataObject) -> TimeRange,
 ) -> impl Stream<Item = Result<Opened, QueryError>> + 'a {
-    futures::stream::iter(objects).map(move |(object, wanted)| open_one(reader, object, wanted, range)).buffered(OPEN_MAX)
+    let objects: Vec<_> =
+        objects.into_iter().map(|(object, wanted)| (range_of(&object), object, wanted)).filter(|(range, _, _)| !range.is_empty()).collect();
+    futures::stream::iter(objects).map(move |(range, object, wanted)| open_one(reader, object, wanted, range)).buffered(OPEN_MAX)
 }
 
 async fn open_one(reader: &Reader, object: Arc<DataObject>, wanted: StreamChoice, range: TimeRange) -> Result<Opened, QueryError> {

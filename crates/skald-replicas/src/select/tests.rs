@@ -1,5 +1,5 @@
 use crate::testing::{Cluster, Mood, members, stream, tenant};
-use futures::TryStreamExt;
+use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
 use skald_model::{Generation, TimeRange, Timestamp};
 use skald_ring::{MemberState, View};
@@ -145,33 +145,49 @@ fn who_has_no_room_for_the_rows_is_told_so() {
     assert!(matches!(wrong, Err(SelectError::Selector(_))));
 }
 
-/// Each ingester withholds its rows at first, and reports one of `sums`. Returns the log of those that sent rows.
-fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<Mutex<Vec<usize>>> {
-    let senders = Arc::new(Mutex::new(Vec::new()));
+/// Each ingester withholds its rows at first, and reports one of `sums`. Returns how many entries each has sent.
+fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<Mutex<[u64; 3]>> {
+    let sent = Arc::new(Mutex::new([0; 3]));
     for (number, sum) in sums.into_iter().enumerate() {
-        let (senders, hour) = (senders.clone(), Tally::hour_of(Timestamp(1)));
+        let (sent, hour) = (sent.clone(), Tally::hour_of(Timestamp(1)));
         *cluster.nodes[number].on_select.lock() = Box::new(move |request, answer| {
-            match request.replication {
+            let mut rows: Vec<_> = (&mut answer.rows).try_collect().now_or_never().expect("they are at hand")?;
+            match &request.replication {
                 Replication::Tally { .. } => {
-                    let list = vec![Tally { stream: 1, hour, until: hour.end, sum }];
-                    answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Some(Generation(0)) });
-                    answer.rows = Box::pin(futures::stream::empty());
+                    let streams = rows[0].streams.iter().map(|stream| stream.labels.wide_fingerprint());
+                    let list = streams.map(|stream| Tally { stream, hour, until: hour.end, sum: stream ^ sum }).collect();
+                    answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Vec::new() });
+                    Replication::Tally { rows_max: 0 }.apply(&mut rows, answer.covered[0].tallies.as_mut());
                 }
                 _ if second_call_fails && number == 0 => return Err(SelectError::Unavailable("killed".to_owned())),
-                _ => senders.lock().push(number),
+                other => other.apply(&mut rows, None),
             }
+            sent.lock()[number] += super::entries_of(&rows);
+            answer.rows = Box::pin(futures::stream::iter(rows.into_iter().map(Ok)));
             Ok(())
         });
     }
-    senders
+    sent
 }
 
 #[test]
 fn withheld_rows_come_from_one_of_equal_replicas_and_from_the_others_if_it_fails() {
-    for (sums, fails, want) in [([7, 7, 7], false, &[0][..]), ([7, 7, 8], false, &[0, 2]), ([7, 7, 7], true, &[1, 2])] {
+    for (sums, fails, want) in [([7, 7, 7], false, [30, 0, 0]), ([7, 7, 8], false, [30, 0, 30]), ([7, 7, 7], true, [0, 30, 30])] {
         let cluster = filled(3);
-        let senders = withhold(&cluster, sums, fails);
+        let sent = withhold(&cluster, sums, fails);
         let (apps, missing, _) = ask(&cluster);
-        assert_eq!((apps, missing, &senders.lock()[..]), (all(30), Vec::new(), want));
+        assert_eq!((apps, missing, *sent.lock()), (all(30), Vec::new(), want));
     }
+}
+
+#[test]
+fn a_chunk_is_fetched_once_until_its_generation_is_flushed() {
+    let cluster = filled(3);
+    let sent = withhold(&cluster, [7; 3], false);
+    let found_and_sent = || (ask(&cluster).0, std::mem::take(&mut sent.lock()[0]));
+    assert_eq!([found_and_sent(), found_and_sent()], [(all(30), 30), (all(30), 0)]);
+    cluster.push(vec![stream("app-30", 1)]).expect("all are well");
+    assert_eq!(found_and_sent(), (all(31), 1));
+    cluster.replicas.0.chunks.keep_only(skald_model::DiskId(1), &[]);
+    assert_eq!(found_and_sent(), (all(31), 31));
 }

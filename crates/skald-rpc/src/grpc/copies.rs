@@ -1,40 +1,68 @@
-//! Converts tallies and copies to and from messages.
+//! Converts tallies and copies to and from messages. Their long lists are records of a fixed size.
 
 use super::values::Damaged;
-use crate::{Copies, Replication, Tallies, Tally};
-use bytes::{Buf, Bytes};
-use skald_model::{Generation, TimeRange, Timestamp};
+use crate::{ChunkId, Copies, Replication, Tallies, Tally, Withheld};
+use bytes::{Buf, BufMut, Bytes};
+use skald_model::{Generation, GenerationPart, TimeRange, Timestamp};
 use skald_proto::skald::v1 as wire;
 use std::sync::Arc;
 
+const ID_BYTES: usize = 32;
 const TALLY_BYTES: usize = 48;
+const WITHHELD_BYTES: usize = 60;
+
+fn put_records<T>(size: usize, records: impl ExactSizeIterator<Item = T>, put: impl Fn(&mut Vec<u8>, T)) -> Bytes {
+    let mut out = Vec::with_capacity(size * records.len());
+    records.for_each(|record| put(&mut out, record));
+    out.into()
+}
+
+fn records<T, C: FromIterator<T>>(size: usize, bytes: &[u8], take: impl Fn(&mut &[u8]) -> T) -> Result<C, Damaged> {
+    if !bytes.len().is_multiple_of(size) {
+        return Err(Damaged(format!("{} bytes of records of {size} bytes each", bytes.len())));
+    }
+    Ok(bytes.chunks_exact(size).map(|mut record| take(&mut record)).collect())
+}
+
+fn put_id(out: &mut Vec<u8>, id: &ChunkId) {
+    out.put_u128_le(id.stream);
+    out.put_u128_le(id.rows);
+}
+
+fn id(bytes: &mut &[u8]) -> ChunkId {
+    ChunkId { stream: bytes.get_u128_le(), rows: bytes.get_u128_le() }
+}
 
 pub(super) fn put_tallies(tallies: &Tallies) -> wire::Tallies {
-    let mut list = vec![0; TALLY_BYTES * tallies.list.len()];
-    for (tally, bytes) in tallies.list.iter().zip(list.as_chunks_mut::<TALLY_BYTES>().0) {
-        bytes[..16].copy_from_slice(&tally.stream.to_le_bytes());
-        bytes[16..32].copy_from_slice(&tally.sum.to_le_bytes());
-        bytes[32..40].copy_from_slice(&tally.hour.start.0.to_le_bytes());
-        bytes[40..].copy_from_slice(&tally.until.0.to_le_bytes());
-    }
-    wire::Tallies { since: tallies.since.0, list: list.into(), withheld: tallies.withheld.map(|oldest| oldest.0) }
+    let list = put_records(TALLY_BYTES, tallies.list.iter(), |out, tally| {
+        out.put_u128_le(tally.stream);
+        out.put_u128_le(tally.sum);
+        out.put_i64_le(tally.hour.start.0);
+        out.put_i64_le(tally.until.0);
+    });
+    let withheld = put_records(WITHHELD_BYTES, tallies.withheld.iter(), |out, Withheld { generation, id, times: (min, max) }| {
+        put_id(out, id);
+        out.put_u64_le(generation.generation.0);
+        out.put_u32_le(generation.part);
+        out.put_i64_le(min.0);
+        out.put_i64_le(max.0);
+    });
+    wire::Tallies { since: tallies.since.0, list, withheld }
 }
 
 pub(super) fn tallies(sent: wire::Tallies) -> Result<Tallies, Damaged> {
-    if !sent.list.len().is_multiple_of(TALLY_BYTES) {
-        return Err(Damaged("a tally is cut short".to_owned()));
-    }
-    let tally = |mut bytes: &[u8]| Tally {
+    let list = records(TALLY_BYTES, &sent.list, |bytes| Tally {
         stream: bytes.get_u128_le(),
         sum: bytes.get_u128_le(),
         hour: Tally::hour_of(Timestamp(bytes.get_i64_le())),
         until: Timestamp(bytes.get_i64_le()),
-    };
-    Ok(Tallies {
-        since: Generation(sent.since),
-        list: sent.list.chunks_exact(TALLY_BYTES).map(tally).collect(),
-        withheld: sent.withheld.map(Generation),
-    })
+    })?;
+    let withheld = records(WITHHELD_BYTES, &sent.withheld, |bytes| Withheld {
+        id: id(bytes),
+        generation: GenerationPart { generation: Generation(bytes.get_u64_le()), part: bytes.get_u32_le() },
+        times: (Timestamp(bytes.get_i64_le()), Timestamp(bytes.get_i64_le())),
+    })?;
+    Ok(Tallies { since: Generation(sent.since), list, withheld })
 }
 
 pub(super) fn put_replication(replication: &Replication) -> (Option<u64>, Option<wire::Copies>) {
@@ -45,19 +73,21 @@ pub(super) fn put_replication(replication: &Replication) -> (Option<u64>, Option
     match replication {
         Replication::Ignore => (None, None),
         Replication::Tally { rows_max } => (Some(*rows_max), None),
-        Replication::Skip(copies) => {
-            (None, Some(wire::Copies { since: copies.since.0, streams: copies.streams.iter().map(stream).collect() }))
+        Replication::Skip { copies, cached } => {
+            let (streams, cached) = (copies.streams.iter().map(stream).collect(), put_records(ID_BYTES, cached.iter(), put_id));
+            (None, Some(wire::Copies { since: copies.since.0, streams, needed_from: copies.needed_from.0, cached }))
         }
     }
 }
 
 pub(super) fn replication(rows_max: Option<u64>, copies: Option<wire::Copies>) -> Result<Replication, Damaged> {
-    let Some(copies) = copies else { return Ok(rows_max.map_or(Replication::Ignore, |rows_max| Replication::Tally { rows_max })) };
+    let Some(sent) = copies else { return Ok(rows_max.map_or(Replication::Ignore, |rows_max| Replication::Tally { rows_max })) };
     let range = |[start, end]: &[i64; 2]| TimeRange { start: Timestamp(*start), end: Timestamp(*end) };
     let stream = |sent: &wire::CopiedStream| match (sent.stream[..].try_into(), sent.needed.as_chunks()) {
         (Ok(stream), (needed, [])) => Ok((u128::from_le_bytes(stream), needed.iter().map(range).collect())),
         _ => Err(Damaged("a copied stream is cut short".to_owned())),
     };
-    let streams = copies.streams.iter().map(stream).collect::<Result<_, _>>()?;
-    Ok(Replication::Skip(Arc::new(Copies { since: Generation(copies.since), streams })))
+    let streams = sent.streams.iter().map(stream).collect::<Result<_, _>>()?;
+    let copies = Arc::new(Copies { since: Generation(sent.since), streams, needed_from: Timestamp(sent.needed_from) });
+    Ok(Replication::Skip { copies, cached: records(ID_BYTES, &sent.cached, id)? })
 }

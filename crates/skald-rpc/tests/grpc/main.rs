@@ -19,8 +19,8 @@ use skald_model::{
     DiskId, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp,
 };
 use skald_rpc::{
-    Copies, Ingester, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows, TailBatch,
-    TailError, TailRequest, ingester_routes,
+    ChunkId, Copies, Ingester, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows,
+    TailBatch, TailError, TailRequest, ingester_routes,
 };
 use skald_runtime::SystemClock;
 use skald_testkit::{labels, property, rows};
@@ -133,12 +133,19 @@ async fn questions_keep_all_their_fields() {
     both_ways(&ingester, |any| {
         let ingester = Arc::clone(&ingester);
         async move {
-            let copies =
-                Copies { since: skald_model::Generation(3), streams: [(u128::MAX - 1, vec![TimeRange::ALL])].into_iter().collect() };
+            let copies = Copies {
+                since: skald_model::Generation(3),
+                needed_from: skald_model::Timestamp(5),
+                streams: [(u128::MAX - 1, vec![TimeRange::ALL])].into_iter().collect(),
+            };
             for (labels_only, with_objects, replication) in [
                 (false, true, Replication::Tally { rows_max: 0 }),
                 (true, false, Replication::Ignore),
-                (false, false, Replication::Skip(Arc::new(copies))),
+                (
+                    false,
+                    false,
+                    Replication::Skip { copies: Arc::new(copies), cached: [ChunkId { stream: 1, rows: 2 }].into_iter().collect() },
+                ),
             ] {
                 *ingester.select.answer.lock() = Some(Ok(Answer::default()));
                 let asked = SelectRequest { labels_only, with_objects, replication, ..request(r#"{app="é\n"}"#) };

@@ -6,7 +6,9 @@ use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use skald_model::{DiskId, ErrorKind, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, Timestamp};
-use skald_rpc::{Covered, Durability, FlushedObject, Missed, Placement, PushBatch, Refusal, SelectedRows, TailBatch, Tallies, Tally};
+use skald_rpc::{
+    ChunkId, Covered, Durability, FlushedObject, Missed, Placement, PushBatch, Refusal, SelectedRows, TailBatch, Tallies, Tally, Withheld,
+};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -71,10 +73,15 @@ fn covered() -> impl Strategy<Value = Covered> {
         hour: Tally::hour_of(Timestamp(at)),
         until: Timestamp(at),
     });
-    let tallies = (any::<(u64, Option<u64>)>(), vec(tally, 0..4)).prop_map(|((since, withheld), list)| Tallies {
+    let withheld = (part(), any::<(u128, u128, i64, i64)>()).prop_map(|(generation, (stream, rows, min, max))| Withheld {
+        generation,
+        id: ChunkId { stream, rows },
+        times: (Timestamp(min), Timestamp(max)),
+    });
+    let tallies = (any::<u64>(), vec(tally, 0..4), vec(withheld, 0..4)).prop_map(|(since, list, withheld)| Tallies {
         since: Generation(since),
         list,
-        withheld: withheld.map(Generation),
+        withheld,
     });
     (any::<u128>(), vec(part(), 0..4), vec(object, 0..4), reaches_back, proptest::option::of(tallies)).prop_map(
         |(disk, generations, objects, reaches_back, tallies)| Covered {

@@ -481,6 +481,7 @@ impl Life {
             limits: site.limits.clone(),
             clock: seams.clock.clone(),
             spawner: seams.spawner.clone(),
+            cache_bytes: site.config.ingester.memory_budget.0,
             metrics: site.metrics.register(skald_replicas::Metrics::register),
         });
         let ingesters: Arc<dyn Ingester> = Arc::new(replicas.clone());

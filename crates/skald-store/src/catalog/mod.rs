@@ -35,7 +35,7 @@ use futures::future::join_all;
 use manifests::LOADS_MAX;
 use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::Cache;
-use read::{FooterPart, FooterWeight, Kind, PageWeight};
+use read::{FooterPart, FooterWeight, Kind, PageWeight, PartWeight};
 use reading::Reading;
 use removal::Retired;
 use skald_block::{EncodedObject, FilterPage, ObjectSummary};
@@ -73,6 +73,8 @@ pub struct Catalog {
     indexes: OwnedShelf,
     footers: Cache<(u64, Kind), FooterPart, FooterWeight>,
     pages: Cache<(u64, u32), FilterPage, PageWeight>,
+    /// Verified parts of blocks, by object and offset.
+    parts: Cache<(u64, u64), bytes::Bytes, PartWeight>,
     next_id: AtomicU64,
     removals: AtomicU64,
     misses: AtomicU64,
@@ -92,6 +94,8 @@ pub struct CacheSizes {
     pub footers: u64,
     /// Bytes of filter pages.
     pub pages: u64,
+    /// Bytes of parts of blocks.
+    pub parts: u64,
     /// Bytes of open index files.
     pub indexes: u64,
 }
@@ -164,6 +168,7 @@ impl Catalog {
             loads: Semaphore::new(LOADS_MAX),
             footers: cache(1024, sizes.footers, FooterWeight),
             pages: cache(4096, sizes.pages, PageWeight),
+            parts: cache(4096, sizes.parts, PartWeight),
             next_id: AtomicU64::new(0),
             removals: AtomicU64::new(0),
             metrics,

@@ -4,7 +4,7 @@ use super::{Catalog, DataObject, OpenObject, ReadError};
 use crate::StoreError;
 use bytes::Bytes;
 use quick_cache::Weighter;
-use skald_block::{FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
+use skald_block::{Extent, FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
 use skald_model::seam::{CpuPool, Stopped, run_on_pool};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -204,6 +204,18 @@ impl Catalog {
         if is_damaged && self.forget_copy(object).await { self.read_ranges(object, ranges).await } else { Ok(parts) }
     }
 
+    /// A part of a block, if it is in memory.
+    pub fn cached_part(&self, object: &DataObject, extent: &Extent) -> Option<Bytes> {
+        self.parts.get(&(object.id, extent.offset)).filter(|part| part.len() == extent.stored_len as usize)
+    }
+
+    /// Keeps a part of a block in memory, unless it is damaged.
+    pub fn cache_part(&self, object: &DataObject, extent: &Extent, stored: &[u8]) {
+        if extent.check(stored).is_ok() {
+            self.parts.insert((object.id, extent.offset), Bytes::copy_from_slice(stored));
+        }
+    }
+
     /// Whether reads may be served from a cached copy, in which case damage only costs another read.
     fn may_read_copy(&self, object: &DataObject) -> bool {
         self.store.may_read_copy(&object.path)
@@ -308,6 +320,15 @@ impl Weighter<(u64, Kind), FooterPart> for FooterWeight {
             FooterPart::Streams(streams) => streams.heap_bytes() as u64,
             FooterPart::Digests(digests) => digests.heap_bytes() as u64,
         }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct PartWeight;
+
+impl Weighter<(u64, u64), Bytes> for PartWeight {
+    fn weight(&self, _key: &(u64, u64), part: &Bytes) -> u64 {
+        part.len() as u64 + 128
     }
 }
 

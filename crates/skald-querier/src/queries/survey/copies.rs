@@ -10,8 +10,8 @@ use skald_model::{DiskId, Labels, Rows, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For each stream, counts merged data plus the copy of the ingester with the most rows. This is exact if one ingester was always up.
-/// Otherwise the entries it missed are not counted until the copies are merged.
+/// For each stream, counts merged data plus the copy of the ingester with the most rows. This is exact if the replicas agree.
+/// Otherwise entries that it missed may not be counted until the copies are merged.
 pub(super) struct OneCopy {
     inner: Box<dyn Survey>,
     /// One per tenant; the list is short.

@@ -413,7 +413,8 @@ impl Asking {
     async fn add_objects(&mut self, views: &Arc<[View]>, objects: Vec<(Arc<DataObject>, StreamChoice)>) -> Result<(), QueryError> {
         let reader = self.reader.clone();
         self.stats.footers += objects.len() as u64;
-        let mut opened = pin!(tables::open(&reader, objects, self.range));
+        let range = self.range;
+        let mut opened = pin!(tables::open(&reader, objects, |_| range));
         while let Some(one) = opened.next().await {
             match one? {
                 Opened::Matched(matched) => self.add_runs(views, matched).await?,
