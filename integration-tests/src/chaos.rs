@@ -21,8 +21,21 @@ use std::time::{Duration, Instant};
 const BUSY: &str = "auth_enabled: false\ningester: {generation: {max_age: 2s}}\ncompactor: {compaction_interval: 2s}\n";
 /// How long a cluster may take to recover after a fault. Generous; it includes the 15 s after which a silent process counts as down.
 const PATIENCE: Duration = Duration::from_secs(90);
+/// Pause between restarts in a rolling run: long enough for a flush and an upload.
+const SIDE_BY_SIDE: Duration = Duration::from_secs(4);
 /// Compaction counts as finished after this long without a merge.
 const MERGED: Duration = Duration::from_secs(10);
+
+/// Which faults a run has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Everything,
+    /// Kills ingesters, one at a time.
+    Kills,
+    /// Restarts one process after the other, twice from ingesters to compactor and twice backwards. With an earlier release, that is an
+    /// upgrade and a rollback in each order. No push may be refused.
+    Rolling,
+}
 
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -32,8 +45,7 @@ pub struct Settings {
     pub lasts: Duration,
     /// Maximum duration of one fault.
     pub longest: Duration,
-    /// Only kill ingesters, one at a time.
-    pub kills_only: bool,
+    pub mode: Mode,
     /// A directory with an earlier release's binaries. Each process alternates between these and the current ones, so that both versions
     /// run side by side and take over from each other.
     pub earlier: Option<PathBuf>,
@@ -73,8 +85,12 @@ pub fn run(settings: Settings) -> Option<Report> {
     let watchers = chaos.watch();
     let mut plan = Plan::new(settings.seed, settings.longest, chaos.disk.is_some());
     let begun = Instant::now();
-    while begun.elapsed() < settings.lasts && chaos.ledger.broken().is_empty() && !chaos.is_interrupted() {
-        chaos.harm(if settings.kills_only { vec![plan.kill()] } else { plan.next_faults() });
+    while begun.elapsed() < settings.lasts && chaos.goes_on() {
+        match settings.mode {
+            Mode::Everything => chaos.harm(plan.next_faults()),
+            Mode::Kills => chaos.harm(vec![plan.kill()]),
+            Mode::Rolling => chaos.roll(),
+        }
     }
     if chaos.is_interrupted() {
         return None;
@@ -106,6 +122,25 @@ impl Chaos {
             })
         });
         watchers.collect()
+    }
+
+    fn goes_on(&self) -> bool {
+        self.ledger.broken().is_empty() && !self.is_interrupted()
+    }
+
+    fn roll(&mut self) {
+        let (places, before) = (0..self.cluster.all().count(), self.ledger.turned_away.load(Ordering::Relaxed));
+        let twice = places.clone().chain(places);
+        for place in twice.clone().chain(twice.rev()) {
+            if !self.goes_on() {
+                return;
+            }
+            self.harm(vec![Fault { who: Who::Node(place), ill: Ill::Terminate, lasts: Duration::ZERO }]);
+            std::thread::sleep(SIDE_BY_SIDE);
+            if self.ledger.turned_away.load(Ordering::Relaxed) > before {
+                self.ledger.accuse("every distributor refused a push".to_owned());
+            }
+        }
     }
 
     /// Injects `faults` together and waits until the cluster has recovered.

@@ -35,6 +35,8 @@ pub struct Ledger {
     is_written: AtomicBool,
     /// Attempts to push that were not acknowledged.
     pub refused: AtomicUsize,
+    /// Pushes that failed at every distributor in turn.
+    pub turned_away: AtomicUsize,
     answers: Mutex<Answers>,
     /// How often a live tail was opened.
     pub tails: AtomicUsize,
@@ -83,9 +85,10 @@ impl Ledger {
         let mut attempts = writer;
         while !self.is_written() {
             let body = self.send(writer);
-            let begun = Instant::now();
+            let (begun, first) = (Instant::now(), attempts);
             while !is_taken(&clients[attempts % clients.len()], &body) {
                 attempts += 1;
+                self.turned_away.fetch_add(usize::from(attempts - first == clients.len()), Ordering::Relaxed);
                 self.refused.fetch_add(1, Ordering::Relaxed);
                 if self.is_written() && begun.elapsed() > 2 * PATIENCE {
                     return;

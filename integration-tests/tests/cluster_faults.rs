@@ -59,7 +59,7 @@ fn no_acknowledged_line_is_lost_or_missed_whatever_fails() {
         seed: 4884,
         lasts: Duration::from_secs(40),
         longest: Duration::from_secs(4),
-        kills_only: false,
+        mode: chaos::Mode::Everything,
         earlier: None,
         interrupted: &NEVER,
     };
@@ -175,4 +175,25 @@ fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies(
     let asking = check_shared(&cluster, &[17, 87]);
     cluster.queriers[1 - asking].kill();
     check(&cluster.queriers[asking], &[17, 87]);
+}
+
+#[test]
+fn one_replica_is_read_wherever_each_has_flushed() {
+    let Some(cluster) = Cluster::start(&format!("auth_enabled: false\n{GENEROUS}")) else { return };
+    wait_until_whole(&cluster);
+    let start = now_ns() - 1_000_000_000;
+    // Each push is too large to come with the tallies.
+    let lines: Vec<(i64, String)> = (0..1000).map(|at| (start + at, format!("{at:01000}"))).collect();
+    for (number, push) in lines.chunks(200).enumerate() {
+        cluster.distributors[0].push("", &push_body(&[("job", "copied")], push));
+        let pushed = 200 * (number + 1);
+        let has_all = |ingester: &Server| ingester.metric("skald_ingester_appended_rows_total") == pushed as f64;
+        until("every replica has the push", || cluster.ingesters.iter().all(has_all).then_some(()));
+        cluster.ingesters.get(number).inspect(|ingester| ingester.flush());
+        for _cold_and_cached in 0..2 {
+            let answer = cluster.queriers[0].select(r#"{job="copied"}"#, start, now_ns());
+            assert!(entries(&answer) == lines[..pushed], "after push {number}");
+            assert_eq!(answer["data"]["stats"]["querier"]["store"]["chunk"]["totalDuplicates"], 0, "no rows had to be compared");
+        }
+    }
 }

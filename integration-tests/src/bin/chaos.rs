@@ -25,6 +25,9 @@ struct Args {
     /// Kills ingesters, one at a time, and does no other harm.
     #[arg(long)]
     kills_only: bool,
+    /// Restarts one process after the other, in both orders, and fails if a push is refused.
+    #[arg(long, conflicts_with = "kills_only")]
+    rolling: bool,
     /// Folder with the programs of an earlier release: each process is started with these and with today's in turn.
     #[arg(long)]
     earlier: Option<PathBuf>,
@@ -52,7 +55,11 @@ fn main() -> ExitCode {
         seed: args.seed.unwrap_or_else(|| now_ns() as u64 % 100_000),
         lasts: Duration::from_secs_f64(60.0 * args.minutes),
         longest: Duration::from_secs_f64(args.longest),
-        kills_only: args.kills_only,
+        mode: match (args.kills_only, args.rolling) {
+            (true, _) => chaos::Mode::Kills,
+            (_, true) => chaos::Mode::Rolling,
+            _ => chaos::Mode::Everything,
+        },
         earlier: args.earlier,
         interrupted: &INTERRUPTED,
     };
