@@ -78,11 +78,10 @@ impl IngesterClient {
     }
 
     fn hear(&self, metadata: &MetadataMap) {
-        let view = metadata.get(VIEW).and_then(|number| number.to_str().ok()?.parse().ok());
-        self.views.hear(view.unwrap_or(0));
-        if let Some(version) = metadata.get(HAS_VERSION).and_then(|number| number.to_str().ok()?.parse().ok()) {
-            self.version.store(version, Ordering::Relaxed);
-        }
+        let number = |name| metadata.get(name).and_then(|number| number.to_str().ok()?.parse().ok()).unwrap_or(0);
+        self.views.hear(number(VIEW));
+        // Without a version, the ingester may have been rolled back to a release that reports none.
+        self.version.store(number(HAS_VERSION), Ordering::Relaxed);
     }
 
     async fn read_parts(&self, object: &str, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, Failed> {

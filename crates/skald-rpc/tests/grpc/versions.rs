@@ -146,13 +146,13 @@ async fn lying() -> (Arc<Liar>, HttpServer, skald_rpc::IngesterClient) {
 }
 
 #[tokio::test]
-async fn pushes_are_compressed_for_ingesters_that_say_they_take_it() {
+async fn pushes_are_compressed_only_while_the_ingester_says_that_it_takes_that() {
     let (liar, _server, client) = lying().await;
-    for version in [None, None, Some("2"), None, Some("1"), None] {
+    for version in [None, Some("2"), Some("1"), Some("2"), None, None] {
         liar.1.lock().version = version;
         client.push(&tenant(), one_stream(&[(1, "one")])).await.expect_err("the answer says nothing of disks");
     }
-    assert_eq!(liar.1.lock().compressed, [false, false, false, true, true, false]);
+    assert_eq!(liar.1.lock().compressed, [false, false, true, false, true, false]);
 }
 
 #[tokio::test]
