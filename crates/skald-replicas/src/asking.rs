@@ -33,7 +33,7 @@ impl Inner {
     /// Calls every member of the ring, including those discovered through the responses. `time_left` is the caller's timeout.
     pub(crate) async fn ask_all<T: Send, E: Send>(&self, call: &Call<'_, T, E>, time_left: Option<Duration>) -> Asked<T, E> {
         let patience = patience(time_left);
-        let began = self.clock.monotonic();
+        let (began, mark) = (self.clock.monotonic(), self.numbers.mark());
         let mut view = self.views.view();
         let (mut asked, mut calls): (HashSet<DiskId>, FuturesUnordered<_>) = Default::default();
         let (mut answers, mut errors, mut answered): (Vec<(DiskId, T)>, Vec<E>, HashSet<DiskId>) = Default::default();
@@ -80,7 +80,7 @@ impl Inner {
                 Some((_, _, Err(error))) => errors.push(error),
                 None => {
                     // A response may have reported a newer view, with members we do not know.
-                    let heard = self.numbers.heard();
+                    let heard = self.numbers.heard_since(mark);
                     if heard <= view.number || behind.is_some() {
                         break;
                     }

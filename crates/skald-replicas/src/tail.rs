@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, FutureExt, join, ready};
 use futures::stream::{BoxStream, SelectAll, StreamExt, iter, once, unfold};
 use skald_model::{DiskId, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp};
 use skald_ring::{Member, MemberState, View};
-use skald_rpc::{Missed, Replication, Replies, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
+use skald_rpc::{Mark, Missed, Replication, Replies, SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, TailStream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -36,7 +36,7 @@ const NO_TIME: TimeRange = TimeRange { start: Timestamp(0), end: Timestamp(1) };
 /// A member whose stream ends is retried every few seconds, while the other replicas cover its entries. If too many are missing for that,
 /// the stream ends with an error.
 pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailRequest) -> Result<TailStream, TailError> {
-    let wanted = Wanted { tenant, request };
+    let (wanted, began) = (Wanted { tenant, request }, inner.numbers.mark());
     let call = |member: &Member, contact: Arc<Contact>| wanted.clone().open(contact, member.disk).boxed();
     let mut asked = inner.ask_all(&call, None).await;
     if let Some(at) = asked.errors.iter().position(|error| matches!(error, TailError::Selector(_))) {
@@ -46,7 +46,8 @@ pub(crate) async fn follow(inner: Arc<Inner>, tenant: TenantId, request: TailReq
         return Err(asked.errors.pop().unwrap_or(TailError::Unavailable(missing)));
     }
     let (view, tick) = (asked.view, inner.clock.sleep(TICK));
-    let mut following = Following { inner, wanted, view: view.clone(), members: BTreeMap::new(), events: SelectAll::new(), tick, ticks: 0 };
+    let mut following =
+        Following { inner, wanted, view: view.clone(), members: BTreeMap::new(), events: SelectAll::new(), tick, ticks: 0, began };
     let mut streams = BTreeMap::from_iter(asked.answers);
     for member in view.members.iter().filter(|member| !member.is_lost()) {
         let stream = streams.remove(&member.disk);
@@ -147,6 +148,7 @@ struct Following {
     members: BTreeMap<DiskId, Followed>,
     tick: BoxFuture<'static, ()>,
     ticks: usize,
+    began: Mark,
     events: SelectAll<BoxStream<'static, (DiskId, Event)>>,
 }
 
@@ -242,7 +244,7 @@ impl Following {
             self.call_next_member();
         }
         // Others may know of members that this process does not.
-        let heard = self.inner.numbers.heard();
+        let heard = self.inner.numbers.heard_since(self.began);
         if heard > self.view.number {
             self.inner.views.catch_up(heard).await.map_err(TailError::Unavailable)?;
         }

@@ -143,6 +143,15 @@ impl Cluster {
         Cluster { world, replicas, nodes, ring, numbers }
     }
 
+    /// From now on, the answers of one ingester say that it knows this view.
+    pub(crate) fn report(&self, view: u64) {
+        let numbers = self.numbers.clone();
+        *self.nodes[2].on_select.lock() = Box::new(move |_, _| {
+            numbers.hear(view);
+            Ok(())
+        });
+    }
+
     pub(crate) fn set(&self, number: usize, mood: Mood) {
         *self.nodes[number].mood.lock() = mood;
     }

@@ -25,4 +25,4 @@ pub use replies::{Came, Replies, Reply};
 pub use status::{grpc_code, http_status};
 pub use tail::{MISSED_NAMED_MAX, Missed, TailBatch, TailError, TailRequest, TailStream};
 pub use trace::put_trace;
-pub use view::ViewNumbers;
+pub use view::{Mark, ViewNumbers};

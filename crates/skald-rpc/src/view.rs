@@ -5,7 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub struct ViewNumbers {
     known: AtomicU64,
     heard: AtomicU64,
+    /// How often a number above `known` was heard.
+    reports: AtomicU64,
 }
+
+/// A moment for [`ViewNumbers::heard_since`].
+#[derive(Debug, Clone, Copy)]
+pub struct Mark(u64);
 
 impl ViewNumbers {
     /// The view that this process uses, or 0 before it has one.
@@ -26,9 +32,22 @@ impl ViewNumbers {
         self.heard.load(Ordering::SeqCst)
     }
 
+    pub fn mark(&self) -> Mark {
+        Mark(self.reports.load(Ordering::SeqCst))
+    }
+
+    /// At least every number heard since `mark`. An unknown view that nobody has reported since does not count: etcd and all ingesters may
+    /// have lost it.
+    pub fn heard_since(&self, mark: Mark) -> u64 {
+        if self.mark().0 > mark.0 { self.heard() } else { self.heard().min(self.known()) }
+    }
+
     /// Another process knows view `number`.
     pub fn hear(&self, number: u64) {
         self.heard.fetch_max(number, Ordering::SeqCst);
+        if number > self.known() {
+            self.reports.fetch_add(1, Ordering::SeqCst);
+        }
     }
 }
 

@@ -114,11 +114,11 @@ fn an_ingester_with_another_disk_does_not_answer_for_the_one_before() {
 fn members_of_whom_others_know_are_asked_too() {
     let cluster = filled(3);
     cluster.ring.hide(View::new(7, 3, members(4)));
-    cluster.numbers.hear(7);
+    cluster.report(7);
     futures::executor::block_on(cluster.nodes[3].push(&tenant(), skald_rpc::PushBatch::new(vec![stream("new", 1)]))).expect("fine");
     let (found, missing, _) = ask(&cluster);
     assert!(found.contains("new") && missing.is_empty());
-    cluster.numbers.hear(8);
+    cluster.report(8);
     assert_eq!(ask(&cluster).1, ["recent entries may be missing from this answer: etcd does not answer"]);
 }
 
@@ -143,6 +143,16 @@ fn who_has_no_room_for_the_rows_is_told_so() {
     assert!(matches!(cluster.wait(cluster.replicas.select(&tenant(), small)).0, Err(SelectError::NoRoom)));
     let wrong = cluster.wait(cluster.replicas.select(&tenant(), request("{app="))).0;
     assert!(matches!(wrong, Err(SelectError::Selector(_))));
+}
+
+#[test]
+fn a_ring_that_nobody_reports_any_more_is_not_waited_for() {
+    let cluster = filled(3);
+    cluster.numbers.set_known(1);
+    cluster.report(2);
+    assert_eq!(ask(&cluster).1.len(), 1);
+    cluster.report(1);
+    assert_eq!(ask(&cluster).1, Vec::<String>::new());
 }
 
 /// Each ingester withholds its rows at first, and reports one of `sums`. Returns how many entries each has sent.

@@ -149,10 +149,6 @@ fn a_newer_ring_that_cannot_be_read_fails_the_tail() {
 fn an_idle_tail_hears_of_a_newer_ring_from_the_ingesters() {
     let cluster = Cluster::new(3);
     let mut stream = tail(&cluster).expect("all agree");
-    let numbers = cluster.numbers.clone();
-    *cluster.nodes[2].on_select.lock() = Box::new(move |_, _| {
-        numbers.hear(2);
-        Ok(())
-    });
+    cluster.report(2);
     assert!(fails_within(&cluster, &mut stream, 4 * CALL_TICKS as u64));
 }
