@@ -253,9 +253,16 @@ impl Ingester for Link {
             let (tenant, request) = (tenant.clone(), request.clone());
             async move { ingester.tail(&tenant, request).await }.boxed()
         };
+        let asked = self.links.end(&self.to);
         let batches = self.call(None, work).await.unwrap_or_else(|NoAnswer(why)| Err(TailError::Unavailable(why)))?;
-        let process =
-            self.links.end(&self.to).ok_or_else(|| TailError::Unavailable(format!("the connection to {} broke", self.to)))?.process;
+        // A connection does not outlive the process that accepted it.
+        let is_same = |end: &End| asked.is_some_and(|asked| Arc::ptr_eq(&asked.process, &end.process));
+        let process = self
+            .links
+            .end(&self.to)
+            .filter(is_same)
+            .ok_or_else(|| TailError::Unavailable(format!("the connection to {} broke", self.to)))?
+            .process;
         let (sent, received) = mpsc::unbounded();
         let task = async move {
             // Batches travel together, and arrive in order.
