@@ -49,7 +49,8 @@ impl Inner {
             }
             asked.extend(view.members.iter().map(|member| member.disk));
             let now = self.clock.monotonic();
-            let suffice = is_complete(&view, &answered);
+            // If all members are in one zone, the rule of zones would be content with no answer at all.
+            let suffice = !answered.is_empty() && is_complete(&view, &answered);
             suffice_since = suffice.then(|| suffice_since.unwrap_or(now));
             // Do not wait for members that recently failed to respond.
             let is_awaited = view.members.iter().any(|member| {

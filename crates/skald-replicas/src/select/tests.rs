@@ -155,6 +155,18 @@ fn a_ring_that_nobody_reports_any_more_is_not_waited_for() {
     assert_eq!(ask(&cluster).1, Vec::<String>::new());
 }
 
+#[test]
+fn members_that_are_all_in_one_zone_are_waited_for_again_after_an_outage() {
+    let cluster = filled(3);
+    let mut moved = members(3);
+    moved.iter_mut().for_each(|member| member.zone = "only".to_owned());
+    cluster.ring.set(View::new(2, 3, moved));
+    (0..3).for_each(|number| cluster.set(number, Mood::Dead));
+    assert!(cluster.wait(cluster.replicas.select(&tenant(), request("{app=~\".+\"}"))).0.is_err());
+    (0..3).for_each(|number| cluster.set(number, Mood::Fine));
+    assert_eq!(ask(&cluster).0, all(30));
+}
+
 /// Each ingester withholds its rows at first, and reports one of `sums`. Returns how many entries each has sent.
 fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<Mutex<[u64; 3]>> {
     let sent = Arc::new(Mutex::new([0; 3]));
