@@ -99,21 +99,22 @@ impl Catalog {
         self.with_slot(id, |slot| slot.table.problem.clone().filter(|_| is_unlisted(slot))).flatten().map_or(Ok(()), Err)
     }
 
-    /// Adds the tables of a tenant that have a folder in the store and are not known yet.
-    pub(super) async fn find_days(&self, tenant: &TenantId) -> Result<(), StoreError> {
+    /// Adds the tables of a tenant that have a folder in the store and are not known yet. Returns all days with a folder.
+    pub(super) async fn find_days(&self, tenant: &TenantId) -> Result<Vec<Day>, StoreError> {
         let folders = self.store.folders(&format!("{tenant}/")).await?;
+        let days: Vec<Day> = folders.iter().filter_map(|day| day.parse().ok()).collect();
         let mut live = self.live.write();
-        for day in folders.iter().filter_map(|day| day.parse().ok()) {
+        for day in days.iter().copied() {
             let unlisted = || Slot::unlisted(TableId { tenant: tenant.clone(), day });
             live.entry(tenant.clone()).or_default().entry(day).or_insert_with(unlisted);
         }
-        Ok(())
+        Ok(days)
     }
 
     async fn find_tables(&self) -> Result<(), StoreError> {
         let folders = self.store.folders("").await?;
         let tenants: Vec<_> = folders.iter().filter_map(|name| TenantId::parse(name).ok()).map(Ok).collect();
-        let find = |tenant: TenantId| async move { self.find_days(&tenant).await };
+        let find = |tenant: TenantId| async move { self.find_days(&tenant).await.map(drop) };
         stream::iter(tenants).try_for_each_concurrent(BACKGROUND_MAX, find).await
     }
 

@@ -15,7 +15,7 @@ use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use skald_model::seam::Clock;
 use skald_model::{Day, TenantId, TimeRange, Timestamp};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -65,6 +65,8 @@ enum Scope {
 struct LastListing {
     /// When it began.
     began: Option<Duration>,
+    /// The days that a tenant's listing found. Slots cannot remember them, because an empty one is dropped.
+    days: Vec<Day>,
     failed: Option<(Duration, Arc<LoadError>)>,
 }
 
@@ -121,22 +123,24 @@ impl Catalog {
         last: Day,
         oldest: Duration,
     ) -> BTreeMap<Day, Arc<LoadError>> {
-        let mut days: Vec<Day> = (first.0..=last.0).map(Day).take(DAYS_MAX + 1).collect();
+        let mut days: BTreeSet<Day> = (first.0..=last.0).map(Day).take(DAYS_MAX + 1).collect();
         if days.len() > DAYS_MAX {
-            if let Some(problem) = self.list_once(reading, Scope::Tenant(tenant.clone()), oldest).await {
-                return BTreeMap::from([(last, problem)]);
-            }
-            days = self.known_days(tenant, first, last);
+            let found = match self.list_once(reading, Scope::Tenant(tenant.clone()), oldest).await {
+                Ok(found) => found,
+                Err(problem) => return BTreeMap::from([(last, problem)]),
+            };
+            days = found.into_iter().filter(|day| (first..=last).contains(day)).chain(self.known_days(tenant, first, last)).collect();
         }
         let list = |day| async move {
             let id = TableId { tenant: tenant.clone(), day };
-            Some((day, self.list_once(reading, Scope::Day(id), oldest).await?))
+            Some((day, self.list_once(reading, Scope::Day(id), oldest).await.err()?))
         };
         join_all(days.into_iter().map(list)).await.into_iter().flatten().collect()
     }
 
     /// Lists a scope, unless it was listed since `oldest` or failed a moment ago. Concurrent callers wait for a single listing.
-    async fn list_once(&self, reading: &Reading, scope: Scope, oldest: Duration) -> Option<Arc<LoadError>> {
+    /// For a tenant, returns its days.
+    async fn list_once(&self, reading: &Reading, scope: Scope, oldest: Duration) -> Result<Vec<Day>, Arc<LoadError>> {
         let listed = {
             let mut listings = reading.listings.lock();
             if listings.len() >= LISTINGS_MAX {
@@ -148,29 +152,29 @@ impl Catalog {
         let mut listed = listed.lock().await;
         let is_outdated = matches!(&scope, Scope::Day(id) if self.with_slot(id, Slot::needs_listing) == Some(true));
         if !is_outdated && listed.began.is_some_and(|began| began >= oldest) {
-            return None;
+            return Ok(listed.days.clone());
         }
         let now = self.clock.monotonic();
         if let Some((at, problem)) = listed.failed.as_ref().filter(|(at, _)| now.saturating_sub(*at) < RETRY_PAUSE) {
             debug!(?at, "not listed again so soon");
-            return Some(problem.clone());
+            return Err(problem.clone());
         }
         let _place = self.loads.acquire().await;
         let done = match &scope {
-            Scope::Day(id) => self.list_table(id).await,
+            Scope::Day(id) => self.list_table(id).await.map(|()| Vec::new()),
             Scope::Tenant(tenant) => self.list_tenant(tenant).await,
         };
         match done {
-            Ok(()) => {
-                *listed = LastListing { began: Some(now), failed: None };
-                None
+            Ok(days) => {
+                *listed = LastListing { began: Some(now), days: days.clone(), failed: None };
+                Ok(days)
             }
             Err(error) => {
                 self.metrics.manifest_failures.inc();
                 warn!(error = chain(&error), "cannot list what is stored, entries may be missing from answers");
                 let problem = Arc::new(error);
                 listed.failed = Some((now, problem.clone()));
-                Some(problem)
+                Err(problem)
             }
         }
     }
@@ -183,7 +187,7 @@ impl Catalog {
     }
 
     /// Finds the days of a tenant that have a table.
-    async fn list_tenant(&self, tenant: &TenantId) -> Result<(), LoadError> {
+    async fn list_tenant(&self, tenant: &TenantId) -> Result<Vec<Day>, LoadError> {
         let failed = |source| LoadError::List { table: TableId { tenant: tenant.clone(), day: Day(0) }, source };
         self.find_days(tenant).await.map_err(failed)
     }

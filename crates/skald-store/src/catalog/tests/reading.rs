@@ -124,3 +124,16 @@ fn a_table_is_listed_again_when_one_of_its_files_is_gone() {
     assert!(block_on(reader.read(&old, 0..1)).is_err());
     assert_eq!((reader.misses(), names(&reader, &told(&[], 7200)).len()), (1, 1));
 }
+
+#[test]
+fn a_day_that_fails_to_list_is_not_forgotten_when_ingesters_stop_telling_of_it() {
+    let world = World::new();
+    let (writer, reader) = (world.open(), reader(&world, &Arc::default()));
+    world.flush(&writer, "t", 1..2);
+    world.store.inject(Fault::Fail.on(Operation::List).times(1));
+    assert!(tables(&reader, &told(&[(name("t", 1), 1, true)], 7200))[0].problem.is_some());
+    let of_all_days = || block_on(reader.tables_beside(&tenant("t"), TimeRange::ALL, &told(&[], 7200)));
+    assert!(of_all_days()[0].problem.is_some());
+    world.clock.advance(Duration::from_secs(5));
+    assert_eq!(of_all_days().iter().map(|table| table.objects.len()).sum::<usize>(), 1);
+}
