@@ -42,9 +42,6 @@ struct Args {
     /// Do not flush after the load, so that the newest lines are read from the ingesters.
     #[arg(long, conflicts_with = "merged")]
     unflushed: bool,
-    /// Only ask the questions whose name contains this.
-    #[arg(long, default_value = "")]
-    only: String,
     /// Only write text files of such lines into this folder, for the example `lines` of `skald-block`.
     #[arg(long)]
     write_lines: Option<PathBuf>,
@@ -146,7 +143,7 @@ fn ask(args: &Args, servers: &[Server], corpus: &Corpus) -> Result<(), Box<dyn E
         server.ask(&questions::scan(), corpus)?;
     }
     std::thread::sleep(Duration::from_secs(args.rest) / 5);
-    for question in questions().into_iter().filter(|question| question.name.contains(&args.only)) {
+    for question in questions() {
         let mut times = vec![Vec::new(); servers.len()];
         let mut answers = vec![String::new(); servers.len()];
         for _ in 0..args.runs.max(1) {
