@@ -11,17 +11,17 @@ help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
 
 run: ## Build and start `skald serve`: one process, files in ./data, port 3100.
-	$(CARGO) build --release --bin skald
+	$(CARGO) build --profile quick --bin skald
 	@# On a terminal the server says this itself.
-	@[ -t 2 ] || printf '%s\n' "push: target/release/skald push --label job=demo FILE" "ask:  target/release/skald query '{job=\"demo\"}'"
-	target/release/skald serve
+	@[ -t 2 ] || printf '%s\n' "push: target/quick/skald push --label job=demo FILE" "ask:  target/quick/skald query '{job=\"demo\"}'"
+	target/quick/skald serve
 
 run-agent: ## Build and start `skald-agent`, which sends this machine's log files and journal to a running `skald serve`.
 	$(CARGO) build --release --bin skald-agent
 	@mkdir -p agent-data
 	@# The journal comes last in the file; without its reader only files are left.
 	@if command -v journalctl > /dev/null; then cat deploy/agent.yaml; else sed '/job_name: journal/,$$d' deploy/agent.yaml; fi > agent-data/agent.yaml
-	@printf '%s\n' "watch: http://127.0.0.1:9080/targets" "ask:   target/release/skald query '{job=~\"varlogs|systemd-journal\"}'"
+	@printf '%s\n' "watch: http://127.0.0.1:9080/targets" "ask:   target/quick/skald query '{job=~\"varlogs|systemd-journal\"}'"
 	target/release/skald-agent -config.file=agent-data/agent.yaml
 
 cluster: ## Build and start a local cluster: etcd, S3, three ingesters, two distributors, two queriers, a ruler and a compactor. Ctrl-C stops it.

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
-# Checks licences, sources and bans of all dependencies by deny.toml; installs cargo-deny below target/ when the machine has none.
+# Checks licences, sources and bans of all dependencies by deny.toml; installs cargo-deny below .tools when the machine has none.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-version=0.20.2
-if command -v cargo-deny > /dev/null; then
-    tool=$(command -v cargo-deny)
-else
-    tool=target/tools/bin/cargo-deny
-    [ -x "$tool" ] || cargo install cargo-deny --version "$version" --locked --quiet --root target/tools
-fi
+version=0.19.0
+folder=$PWD/.tools/cargo-deny-$version
+tool=$(command -v cargo-deny || echo "$folder/bin/cargo-deny")
+# Compiling it takes minutes, so conda-forge's build comes first.
+[ -x "$tool" ] || scripts/conda-tools.sh "$folder" "cargo-deny=$version" 2> /dev/null ||
+    cargo install cargo-deny --version "$version" --locked --debug --quiet --root "$folder"
 "$tool" --offline --log-level warn check bans licenses sources
