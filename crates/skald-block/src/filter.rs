@@ -28,17 +28,17 @@ pub(crate) fn gram_hash(gram: [u8; GRAM]) -> u64 {
     u64::from(u32::from_le_bytes(gram)).wrapping_mul(MULTIPLIER)
 }
 
-/// The hash of six bytes of addresses, times or hex numbers, already in lower case.
+/// The hash of six bytes of addresses, times or hex numbers, already in lower case, and whether filters keep it.
 ///
-/// Returns `None` for half of the all-hex grams. Random ids would otherwise fill the filter, and they have plenty of grams.
+/// Half of the all-hex grams are not kept. Random ids would otherwise fill the filter, and they have plenty of grams.
 #[inline]
-pub(crate) fn long_gram_hash(gram: [u8; LONG_GRAM]) -> Option<u64> {
+pub(crate) fn long_gram_hash(gram: [u8; LONG_GRAM]) -> (u64, bool) {
     let [a, b, c, d, e, f] = gram;
     let bytes = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
     let hash = bytes.wrapping_mul(LONG_MULTIPLIER);
     // Among long-gram bytes, only dot and colon have a low nibble above 9.
     let punctuated = ((bytes & 0x0f0f_0f0f_0f0f) + 0x0606_0606_0606) & 0x1010_1010_1010 != 0;
-    (punctuated || hash >> 40 & 1 == 0).then_some(hash)
+    (hash, punctuated | (hash >> 40 & 1 == 0))
 }
 
 /// Maximum number of hashes per metadata pair.

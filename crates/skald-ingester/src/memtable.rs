@@ -12,8 +12,8 @@ use std::time::Duration;
 /// Memory overhead per stream, excluding rows and label text.
 const STREAM_OVERHEAD: u64 = 200;
 /// Chunks below these sizes are joined with their neighbours.
-const SMALL_ROWS: usize = 2048;
-const SMALL_BYTES: usize = 256 * 1024;
+const SMALL_ROWS: usize = 1024;
+const SMALL_BYTES: usize = 128 * 1024;
 
 /// Append-only rows of all tenants in one part of a generation.
 ///
@@ -214,19 +214,18 @@ impl Memtable {
     }
 }
 
-/// Merges the last two chunks while both are small and the older is at most twice as long. Each row is copied a logarithmic number of
-/// times, and a stream pushed line by line does not end up with a chunk per line. Returns the replaced chunks and the heap size of the new
-/// ones.
+/// Merges the last four chunks while all are small and the oldest is at most twice as long as the newest. Each row is copied a logarithmic
+/// number of times, and a stream pushed line by line does not end up with a chunk per line. Returns the replaced chunks and the heap size
+/// of the new ones.
 fn join_small(chunks: &mut Vec<Arc<Rows>>) -> (Vec<Arc<Rows>>, u64) {
     let (mut gone, mut new) = (Vec::new(), 0);
-    while let [.., one, two] = &chunks[..] {
-        let small = |rows: &Rows| rows.len() < SMALL_ROWS && rows.heap_bytes() < SMALL_BYTES;
-        if !small(one) || !small(two) || one.len() > 2 * two.len() {
+    while let Some(last @ [oldest, _, _, newest]) = chunks.last_chunk() {
+        if oldest.len() > 2 * newest.len() || last.iter().any(|rows| rows.len() >= SMALL_ROWS || rows.heap_bytes() >= SMALL_BYTES) {
             break;
         }
-        let joined = Rows::concat(&[one, two]);
+        let (joined, first) = (Rows::concat(&last.each_ref().map(Arc::as_ref)), chunks.len() - last.len());
         new += joined.heap_bytes() as u64;
-        gone.extend(chunks.drain(chunks.len() - 2..));
+        gone.extend(chunks.drain(first..));
         chunks.push(Arc::new(joined));
     }
     (gone, new)

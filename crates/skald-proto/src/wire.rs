@@ -86,7 +86,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The next field, `None` at the end.
-    #[inline]
+    #[inline(always)]
     pub fn next(&mut self) -> Result<Option<Field<'a>>, WireError> {
         if self.0.is_empty() {
             return Ok(None);
@@ -137,7 +137,7 @@ fn next_of<'a>(fields: &mut Fields<'a>, number: u32) -> Result<Option<&'a [u8]>,
 }
 
 /// Consumes a varint from the front of `bytes`.
-#[inline]
+#[inline(always)]
 pub(crate) fn take_varint(bytes: &mut &[u8]) -> Result<u64, WireError> {
     if let [first, rest @ ..] = *bytes
         && *first < 0x80
@@ -145,6 +145,10 @@ pub(crate) fn take_varint(bytes: &mut &[u8]) -> Result<u64, WireError> {
         *bytes = rest;
         return Ok(u64::from(*first));
     }
+    take_long_varint(bytes)
+}
+
+fn take_long_varint(bytes: &mut &[u8]) -> Result<u64, WireError> {
     let mut number = 0;
     for (i, byte) in bytes.iter().take(10).enumerate() {
         if i == 9 && *byte > 1 {

@@ -5,7 +5,7 @@ use crate::trailer::VERSION;
 use crate::{FormatError, Part};
 use skald_model::{Column, Rows};
 
-const WORDS: usize = 1 << (WIDTH_LOG2_MAX - 6);
+const WIDTH_MAX: usize = 1 << WIDTH_LOG2_MAX;
 const WIDTH_LOG2_MIN: u32 = 8;
 /// Target bits per distinct gram in an average block, before rounding the width to a power of two.
 const BITS_PER_GRAM: f64 = 2.5;
@@ -17,9 +17,12 @@ const WIDTH_LOG2_FREE: u32 = 13;
 /// Metadata pairs may set one bit per this many line bytes. Otherwise a random id or two per row would crowd out the line grams.
 const LINE_BYTES_PER_PAIR_BIT: usize = 13;
 
+/// A byte for each bit of the widest filter, and a spare one. A plain store is faster than setting a bit.
+type Marks = [u8; WIDTH_MAX + 1];
+
 /// Builds an object's filters block by block, at the maximum width.
 pub struct FilterBuilder {
-    current: Box<[u64; WORDS]>,
+    current: Box<Marks>,
     blocks: Vec<Box<[u64]>>,
     /// The number of hashes per metadata pair in each block.
     pair_hashes: Vec<u8>,
@@ -39,8 +42,7 @@ impl FilterBuilder {
     pub fn add_lines(&mut self, lines: &[u8], ends: &[u32]) {
         self.raw_bytes += lines.len() as u64;
         self.lower.clear();
-        self.lower.extend_from_slice(lines);
-        self.lower.make_ascii_lowercase();
+        self.lower.extend(lines.iter().map(u8::to_ascii_lowercase));
         let mut start = 0;
         for end in ends {
             add_grams(&mut self.current, &self.lower[start..*end as usize]);
@@ -57,9 +59,8 @@ impl FilterBuilder {
         let hashes = affordable.clamp(usize::from(PAIR_HASHES_V2), PAIR_HASHES_MAX) as u8;
         add_pairs(&mut self.current, columns, hashes, VERSION);
         self.pair_hashes.push(hashes);
-        let full: Box<[u64]> = self.current.clone();
+        self.blocks.push(to_bits(&self.current));
         self.current.fill(0);
-        self.blocks.push(full);
     }
 
     /// Log2 of the number of filter bits per block.
@@ -152,15 +153,15 @@ pub(crate) fn block_bits(rows: &Rows, block: u32, shape: &FilterShape) -> Vec<u6
     let mut builder = FilterBuilder::default();
     builder.add_lines(rows.line_bytes(), rows.line_ends());
     add_pairs(&mut builder.current, rows.columns(), shape.pair_hashes[block as usize], shape.version);
-    fold(&builder.current[..], shape.width_log2)
+    fold(&to_bits(&builder.current), shape.width_log2)
 }
 
 /// Sets the first few hashes of every pair.
-fn add_pairs(bits: &mut [u64; WORDS], columns: &[Column], hashes: u8, version: u32) {
+fn add_pairs(marks: &mut Marks, columns: &[Column], hashes: u8, version: u32) {
     for column in columns {
         each_value(column, |value| {
             let of_pair = pair_hashes(column.name(), value, version);
-            of_pair[..usize::from(hashes)].iter().for_each(|hash| set(bits, *hash));
+            of_pair[..usize::from(hashes)].iter().for_each(|hash| marks[bit_of(*hash)] = 1);
         });
     }
 }
@@ -180,30 +181,35 @@ fn each_value(column: &Column, mut each: impl FnMut(&[u8])) {
     }
 }
 
-fn empty() -> Box<[u64; WORDS]> {
-    vec![0; WORDS].try_into().expect("made with this length")
+fn empty() -> Box<Marks> {
+    vec![0; WIDTH_MAX + 1].try_into().expect("made with this length")
 }
 
 #[inline]
-fn set(bits: &mut [u64; WORDS], hash: u64) {
-    let at = hash >> (64 - WIDTH_LOG2_MAX);
-    bits[(at >> 6) as usize] |= 1 << (at & 63);
+fn bit_of(hash: u64) -> usize {
+    (hash >> (64 - WIDTH_LOG2_MAX)) as usize
 }
 
-fn add_grams(bits: &mut [u64; WORDS], line: &[u8]) {
+fn to_bits(marks: &Marks) -> Box<[u64]> {
+    marks.as_chunks().0.iter().map(gather_bits).collect()
+}
+
+fn add_grams(marks: &mut Marks, line: &[u8]) {
     for gram in line.windows(GRAM) {
-        set(bits, gram_hash(gram.try_into().expect("a window of this length")));
+        marks[bit_of(gram_hash(gram.try_into().expect("a window of this length")))] = 1;
     }
 }
 
-fn add_long_grams(bits: &mut [u64; WORDS], lower: &[u8], starts: &[u64]) {
+fn add_long_grams(marks: &mut Marks, lower: &[u8], starts: &[u64]) {
     for (i, word) in starts.iter().enumerate() {
         let mut left = *word;
         while left != 0 {
             let at = 64 * i + left.trailing_zeros() as usize;
             left &= left - 1;
-            if let Some(hash) = lower[at..].first_chunk().and_then(|gram| long_gram_hash(*gram)) {
-                set(bits, hash);
+            if let Some(gram) = lower[at..].first_chunk() {
+                // Skipped grams mark the spare byte, because a branch on the hash would be mispredicted half of the time.
+                let (hash, is_kept) = long_gram_hash(*gram);
+                marks[std::hint::select_unpredictable(is_kept, bit_of(hash), WIDTH_MAX)] = 1;
             }
         }
     }
@@ -228,12 +234,15 @@ fn long_gram_starts(lower: &[u8], ends: &[u32], starts: &mut Vec<u64>) {
 fn class_mask(bytes: &[u8]) -> u64 {
     let mut classes = [0u8; 64];
     classes.iter_mut().zip(bytes).for_each(|(class, byte)| *class = u8::from(is_long_gram_byte(*byte)));
-    let eight = |group: &[u8]| {
-        let group = u64::from_le_bytes(group.try_into().expect("chunks of eight"));
-        // Gathers the lowest bit of each byte in the highest byte.
-        group.wrapping_mul(0x0102_0408_1020_4080) >> 56
-    };
-    classes.chunks_exact(8).rev().fold(0, |mask, group| mask << 8 | eight(group))
+    gather_bits(&classes)
+}
+
+/// A bit for each of these zeros and ones.
+#[inline]
+fn gather_bits(flags: &[u8; 64]) -> u64 {
+    // The product has the lowest bit of each byte in its highest byte.
+    let eight = |group: &[u8; 8]| u64::from_le_bytes(*group).wrapping_mul(0x0102_0408_1020_4080) >> 56;
+    flags.as_chunks().0.iter().rev().fold(0, |mask, group| mask << 8 | eight(group))
 }
 
 /// Estimates the number of distinct hashes from the bits set.
@@ -317,9 +326,9 @@ mod tests {
     fn folding_keeps_every_hash() {
         let mut bits = empty();
         let hashes: Vec<u64> = (1..500u64).map(|i| i.wrapping_mul(0x9E37_79B9_7F4A_7C15)).collect();
-        hashes.iter().for_each(|hash| set(&mut bits, *hash));
+        hashes.iter().for_each(|hash| bits[bit_of(*hash)] = 1);
         for width_log2 in WIDTH_LOG2_MIN..=WIDTH_LOG2_MAX {
-            let folded = fold(&bits[..], width_log2);
+            let folded = fold(&to_bits(&bits), width_log2);
             assert_eq!(folded.len() * 64, 1 << width_log2);
             let has = |hash: &u64| folded[(hash >> (64 - width_log2)) as usize / 64] >> ((hash >> (64 - width_log2)) % 64) & 1 == 1;
             assert!(hashes.iter().all(has));

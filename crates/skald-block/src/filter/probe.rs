@@ -173,7 +173,8 @@ impl FilterIndex {
 
 fn literal_hashes(lower: &[u8], ignore_case: bool) -> Vec<u64> {
     let long = lower.windows(LONG_GRAM).filter(|gram| gram.iter().all(|byte| is_long_gram_byte(*byte)));
-    let long: Vec<u64> = long.filter_map(|gram| long_gram_hash(gram.try_into().expect("a window of this length"))).collect();
+    let long = long.map(|gram| long_gram_hash(gram.try_into().expect("a window of this length")));
+    let long: Vec<u64> = long.filter_map(|(hash, is_kept)| is_kept.then_some(hash)).collect();
     // Case variants of k, s and non-ASCII letters can be entirely different bytes (the Kelvin sign, the long s).
     let folds_away = |byte: &u8| ignore_case && (matches!(byte, b'k' | b's') || !byte.is_ascii());
     let short = lower.windows(GRAM).filter(|gram| !gram.iter().any(folds_away));

@@ -79,7 +79,7 @@ fn letters_with_other_cases_beyond_ascii_are_not_asked_for() {
 
 #[test]
 fn grams_with_a_dot_or_colon_are_never_left_out() {
-    let hex = |gram: &[u8; 6]| long_gram_hash(*gram).is_some();
+    let hex = |gram: &[u8; 6]| long_gram_hash(*gram).1;
     for gram in [b"10.0.3", b"12:34:", b"aaaaa.", b":fffff", b"999999", b"0a1b2c"] {
         let expected = gram.iter().any(|byte| b".:".contains(byte));
         assert!(hex(gram) || !expected, "{gram:?}");
