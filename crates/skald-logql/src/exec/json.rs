@@ -282,7 +282,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A number, boolean or null.
-    #[inline]
+    #[inline(always)]
     fn literal(&mut self, first: u8) -> Result<&'a [u8], &'static str> {
         let start = self.at;
         // Matches every byte that ends a literal, plus a few false positives.
@@ -383,7 +383,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Consumes a string through its closing quote. Returns its contents and whether it has escapes, or `None` if it is unterminated.
-    #[inline]
+    #[inline(always)]
     fn string(&mut self) -> Option<(&'a [u8], bool)> {
         let start = self.at;
         let mut escaped = false;
@@ -399,7 +399,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips the value that starts with `first`.
-    #[inline]
+    #[inline(always)]
     fn skip_value(&mut self, first: u8) -> Result<(), Stop> {
         match first {
             b'"' => {

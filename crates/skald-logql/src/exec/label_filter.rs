@@ -183,10 +183,12 @@ impl Test {
         let passed = match self {
             Test::Text { negated, text } => Ok(text.matches(value) != *negated),
             Test::Number { op, value: right } => {
-                units::parse_float(&text(value)).map(|left| compare(*op, left, *right)).map_err(|e| e.to_string())
+                let left = units::short_float(value).map_or_else(|| units::parse_float(&text(value)), Ok);
+                left.map(|left| compare(*op, left, *right)).map_err(|e| e.to_string())
             }
             Test::Duration { op, nanos } => {
-                units::parse_go_duration(&text(value)).map(|left| compare(*op, left, *nanos)).map_err(|e| e.to_string())
+                let left = units::short_duration(value).map_or_else(|| units::parse_go_duration(&text(value)), Ok);
+                left.map(|left| compare(*op, left, *nanos)).map_err(|e| e.to_string())
             }
             Test::Bytes { op, bytes } => units::parse_size(&text(value)).map(|left| compare(*op, left, *bytes)).map_err(|e| e.to_string()),
             Test::Ip { negated, pattern } => Ok(pattern.found_in(value) != *negated),

@@ -92,7 +92,7 @@ impl Leads {
     }
 
     /// If `rest` starts with a known successor of `place`, returns that lead and its length.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn follow(&mut self, place: Place, rest: &[u8]) -> Option<(Place, usize)> {
         let before = &self.leads[place.0 as usize];
         for (rank, number) in before.next.into_iter().enumerate() {
@@ -112,7 +112,7 @@ impl Leads {
         None
     }
 
-    #[inline]
+    #[inline(always)]
     fn begins(&self, rest: &[u8], lead: &Lead) -> bool {
         match rest.first_chunk::<HEAD>() {
             Some(head) => {

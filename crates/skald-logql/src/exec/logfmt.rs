@@ -138,7 +138,7 @@ pub(crate) fn parse_key(text: &str) -> Result<String, String> {
 }
 
 /// Sets a label, unescaping the value if needed. `name` is `None` if the key is invalid.
-#[inline]
+#[inline(always)]
 fn put(
     name: Option<&[u8]>,
     (mut value, escaped): (&[u8], bool),
@@ -189,7 +189,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// The value after `=`, without quotes, and whether it has escapes.
-    #[inline]
+    #[inline(always)]
     fn value(&mut self) -> Result<(&'a [u8], bool), &'static str> {
         let start = self.at;
         let ends = |word| below(word, b' ' + 1) | equal(word, b'=') | equal(word, b'"');

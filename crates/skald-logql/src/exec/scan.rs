@@ -44,7 +44,7 @@ pub(crate) fn find(bytes: &[u8], mut at: usize, test: impl Fn(u64) -> u64, byte_
 }
 
 /// Finds the first `"` or `\` at or after `at`.
-#[inline]
+#[inline(always)]
 pub(crate) fn quote_or_escape(bytes: &[u8], at: usize) -> Option<usize> {
     let near = bytes.len().min(at.saturating_add(SHORT));
     let test = |word| equal(word, b'"') | equal(word, b'\\');

@@ -10,6 +10,8 @@ use std::hash::Hasher;
 #[derive(Debug, Default)]
 pub(crate) struct SeriesTable {
     slots: HashTable<Slot>,
+    /// Absorbed keys that are not in `slots` yet. After a query's last merge, nothing looks them up.
+    unslotted: Vec<Slot>,
     keys: Vec<u8>,
     ends: Vec<usize>,
 }
@@ -25,13 +27,24 @@ impl SeriesTable {
         self.slots.reserve(more, |slot| KeyHash(slot.hash).wide());
     }
 
+    #[cold]
+    fn fill_slots(&mut self) {
+        self.reserve(self.unslotted.len());
+        for slot in std::mem::take(&mut self.unslotted) {
+            self.slots.insert_unique(KeyHash(slot.hash).wide(), slot, |slot| KeyHash(slot.hash).wide());
+        }
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.ends.len()
     }
 
     /// The number of `key`, or if it is absent, the hash to insert it with.
     #[inline]
-    pub(crate) fn find(&self, key: &[u8]) -> Result<usize, KeyHash> {
+    pub(crate) fn find(&mut self, key: &[u8]) -> Result<usize, KeyHash> {
+        if !self.unslotted.is_empty() {
+            self.fill_slots();
+        }
         let hash = KeyHash::of(key);
         let same = |slot: &Slot| slot.hash == hash.0 && self.key(slot.number as usize) == key;
         self.slots.find(hash.wide(), same).map(|slot| slot.number as usize).ok_or(hash)
@@ -52,8 +65,9 @@ impl SeriesTable {
     /// Adds the keys of `other` in their order, and returns the number that each has here. Walks both hash tables from one end to the other,
     /// which avoids most cache misses, and hashes no key again.
     pub(crate) fn absorb(&mut self, other: &SeriesTable) -> Vec<u32> {
+        self.fill_slots();
         let (mut numbers, mut new) = (vec![u32::MAX; other.len()], Vec::with_capacity(other.len()));
-        for theirs in &other.slots {
+        for theirs in other.slots.iter().chain(&other.unslotted) {
             let same = |slot: &Slot| slot.hash == theirs.hash && self.key(slot.number as usize) == other.key(theirs.number as usize);
             match self.slots.find(KeyHash(theirs.hash).wide(), same) {
                 Some(slot) => numbers[theirs.number as usize] = slot.number,
@@ -65,11 +79,8 @@ impl SeriesTable {
             self.keys.extend_from_slice(other.key(theirs));
             self.ends.push(self.keys.len());
         }
-        self.reserve(new.len());
-        for Slot { hash, number } in new {
-            self.slots
-                .insert_unique(KeyHash(hash).wide(), Slot { hash, number: numbers[number as usize] }, |slot| KeyHash(slot.hash).wide());
-        }
+        new.iter_mut().for_each(|slot| slot.number = numbers[slot.number as usize]);
+        self.unslotted = new;
         numbers
     }
 
@@ -81,7 +92,9 @@ impl SeriesTable {
 
     /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.slots.capacity() * (size_of::<Slot>() + 1) + self.keys.capacity() + self.ends.capacity() * size_of::<usize>()
+        (self.slots.capacity() + self.unslotted.capacity()) * (size_of::<Slot>() + 1)
+            + self.keys.capacity()
+            + self.ends.capacity() * size_of::<usize>()
     }
 }
 
@@ -110,6 +123,22 @@ mod tests {
 
     proptest! {
         #![proptest_config(skald_testkit::property(32))]
+
+        #[test]
+        fn absorbed_keys_are_found_and_absorbed_again(keys in proptest::array::uniform4(proptest::collection::btree_set(0u8..40, 0..30))) {
+            let [mut all, second, mut third, fourth] = keys.clone().map(|keys| {
+                keys.into_iter().fold(SeriesTable::default(), |mut table, key| {
+                    table.insert(KeyHash::of(&[key]), &[key]);
+                    table
+                })
+            });
+            third.absorb(&fourth);
+            let numbers = [all.absorb(&second), all.absorb(&third)];
+            for (numbers, other) in numbers.iter().zip([second, third]) {
+                prop_assert!((0..other.len()).all(|theirs| all.find(other.key(theirs)).ok() == Some(numbers[theirs] as usize)));
+            }
+            prop_assert_eq!(all.len(), (0..40).filter(|key| keys.iter().any(|keys| keys.contains(key))).count());
+        }
 
         #[test]
         fn finds_what_was_inserted_and_nothing_else(keys in proptest::collection::vec(proptest::collection::vec(0u8..3, 0..5), 0..300)) {

@@ -208,21 +208,24 @@ impl Differences {
                 changes[span.first] += amount;
                 changes[span.end] -= amount;
             }
-            Differences::Sparse(changes) => {
-                if let [.., (first, a), (end, b)] = changes.as_mut_slice()
-                    && *first as usize == span.first
-                    && *end as usize == span.end
-                {
-                    *a += amount;
-                    *b -= amount;
-                    return 0;
-                }
-                let before = self.heap_bytes();
-                self.push_changes([(span.first as u32, amount), (span.end as u32, -amount)], steps);
-                return self.heap_bytes() as isize - before as isize;
-            }
+            Differences::Sparse(_) => return self.add_sparse(span, amount, steps),
         }
         0
+    }
+
+    #[inline(never)]
+    fn add_sparse(&mut self, span: Span, amount: i64, steps: usize) -> isize {
+        if let Differences::Sparse(changes) = self
+            && let [.., (first, a), (end, b)] = changes.as_mut_slice()
+            && (*first as usize, *end as usize) == (span.first, span.end)
+        {
+            *a += amount;
+            *b -= amount;
+            return 0;
+        }
+        let before = self.heap_bytes();
+        self.push_changes([(span.first as u32, amount), (span.end as u32, -amount)], steps);
+        self.heap_bytes() as isize - before as isize
     }
 
     fn push_changes(&mut self, more: impl IntoIterator<Item = (u32, i64)>, steps: usize) {

@@ -4,7 +4,7 @@
 
 use super::PlanError;
 use crate::ast::{LabelFilter, LabelFormat, Stage, Unwrap};
-use crate::exec::{Condition, ERROR, EXTRACTED, Hints, Step};
+use crate::exec::{Condition, ERROR, EXTRACTED, Hints, Step, Test, is_plain_name};
 use std::collections::HashSet;
 
 /// The labels that the rest of the query uses.
@@ -19,11 +19,21 @@ pub(super) enum Wanted<'a> {
 pub(super) fn hints(stages: &[Stage], steps: &[Step], unwrap: Option<&Unwrap>, wanted: Wanted<'_>) -> Result<Hints, PlanError> {
     let (required, early) = match wanted {
         Wanted::All => (None, true),
-        Wanted::Groups(groups) => (Some(required(stages, steps, unwrap, groups)), groups.is_empty()),
+        Wanted::Groups(groups) => (Some(required(stages, steps, unwrap, groups)), groups.is_empty() || can_filter_early(steps)),
     };
     let preserve_errors = required.as_ref().is_some_and(|names| names.iter().any(|name| name == ERROR));
     let early = if early { early_filters(stages)? } else { Vec::new() };
     Ok(Hints { required, early, preserve_errors })
+}
+
+/// Whether testing labels as they are parsed gives the same result: nothing but filters follows the only parser, and none of them depends
+/// on an error later in the line.
+fn can_filter_early(steps: &[Step]) -> bool {
+    let sees_only_its_label = |step: &Step| match step {
+        Step::Filter(Condition::One { name, test }) => is_plain_name(name) && !matches!(test, Test::Ip { .. }),
+        _ => false,
+    };
+    matches!(steps, [Step::Json | Step::Logfmt(_), filters @ ..] if filters.iter().all(sees_only_its_label))
 }
 
 fn required(stages: &[Stage], steps: &[Step], unwrap: Option<&Unwrap>, groups: &[String]) -> Vec<String> {
@@ -77,7 +87,7 @@ fn each_name(filter: &LabelFilter, visit: &mut impl FnMut(&str)) {
 }
 
 /// The first filter of each name that is neither `and` nor `or`.
-fn early_filters(stages: &[Stage]) -> Result<Vec<(String, crate::exec::Test)>, PlanError> {
+fn early_filters(stages: &[Stage]) -> Result<Vec<(String, Test)>, PlanError> {
     let (mut early, mut known) = (Vec::new(), HashSet::new());
     for stage in stages {
         let Stage::LabelFilter(filter) = stage else { continue };

@@ -30,6 +30,10 @@ fn decimal(text: &[u8]) -> Option<(i64, i64, f64)> {
     if text.len() > LEN_MAX || !text.first()?.is_ascii_digit() {
         return None;
     }
+    if let (Some(low), Some(high), ..=8) = (text.first_chunk(), text.last_chunk(), text.len()) {
+        let [low, high] = [low, high].map(|half| u64::from(u32::from_le_bytes(*half) ^ 0x3030_3030));
+        return decimal_in_word(low | high << (8 * (text.len() - 4)), text.len() as u32);
+    }
     let digits = |text: &[u8]| {
         let digits = text.iter().take_while(|byte| byte.is_ascii_digit());
         digits.fold((0, 0), |(sum, len), byte| (sum * 10 + i64::from(byte - b'0'), len + 1))
@@ -38,6 +42,27 @@ fn decimal(text: &[u8]) -> Option<(i64, i64, f64)> {
     let rest = if len == text.len() { &[] } else { text[len..].strip_prefix(b".")? };
     let (fraction, len) = digits(rest);
     (len == rest.len()).then(|| (whole, fraction, POWERS_OF_TEN[len]))
+}
+
+/// [`decimal`] without branches on the numbers of digits, which are unpredictable. `word` has `len` characters, each XOR `'0'`, and begins
+/// with a digit.
+#[inline]
+fn decimal_in_word(word: u64, len: u32) -> Option<(i64, i64, f64)> {
+    let above_nine = |word: u64| (word.wrapping_add(0x7676_7676_7676_7676) | word) & 0x8080_8080_8080_8080;
+    let whole_len = (above_nine(word).trailing_zeros() / 8).min(len);
+    let rest = word.unbounded_shr(8 * whole_len);
+    let (fraction, fraction_len) = (rest >> 8, len.saturating_sub(whole_len + 1));
+    let is_valid = ((whole_len == len) | (rest as u8 == b'.' ^ b'0')) & (above_nine(fraction) == 0);
+    is_valid.then(|| (first_digits(word, whole_len), first_digits(fraction, fraction_len), POWERS_OF_TEN[fraction_len as usize]))
+}
+
+/// The number whose digits are the `len` lowest bytes, most significant first. Joins neighbours into pairs, fours and eights.
+#[inline]
+fn first_digits(word: u64, len: u32) -> i64 {
+    let ones = word.unbounded_shl(64 - 8 * len);
+    let pairs = (ones * 10 + (ones >> 8)) & 0x00ff_00ff_00ff_00ff;
+    let fours = (pairs * 100 + (pairs >> 16)) & 0x0000_ffff_0000_ffff;
+    ((fours & 0xffff) * 10_000 + (fours >> 32)) as i64
 }
 
 #[cfg(test)]
@@ -49,7 +74,7 @@ mod tests {
         #![proptest_config(skald_testkit::property(2000))]
 
         #[test]
-        fn fast_paths_agree_with_the_general_parsers(number in "[0-9]{1,12}(\\.[0-9]{0,9})?", unit in "[mu]?s", odd in "[0-9.ems-]{0,5}") {
+        fn fast_paths_agree_with_the_general_parsers(number in "[0-9]{1,12}(\\.[0-9]{0,9})?", unit in "[mu]?s", odd in "[0-9]{0,4}[0-9./:ems\u{0}é-]{0,3}[0-9]{0,3}s?") {
             let (is_short, duration) = (number.len() <= LEN_MAX, format!("{number}{unit}"));
             prop_assert_eq!(short_float(number.as_bytes()), number.parse().ok().filter(|_| is_short));
             prop_assert_eq!(short_duration(duration.as_bytes()), crate::units::parse_go_duration(&duration).ok().filter(|_| is_short));
