@@ -22,14 +22,19 @@ impl Cluster {
     /// available.
     #[track_caller]
     pub fn start(more: &str) -> Option<Self> {
-        let mut cluster = Self::stopped("127.0.0.1", |server| server, more)?;
-        cluster.all_mut().for_each(Server::begin);
-        cluster.all().for_each(Server::wait_until_ready);
-        Some(cluster)
+        Some(Self::stopped("127.0.0.1", |server| server, more)?.started())
+    }
+
+    /// Starts all processes and waits until they are ready.
+    #[track_caller]
+    pub fn started(mut self) -> Self {
+        self.all_mut().for_each(Server::begin);
+        self.all().for_each(Server::wait_until_ready);
+        self
     }
 
     /// A cluster whose Skald processes are not started yet. They have fixed ports and connect to each other through `wires`.
-    pub(crate) fn wired(wires: &Wires, more: &str) -> Option<Self> {
+    pub fn wired(wires: &Wires, more: &str) -> Option<Self> {
         let cluster = Self::stopped(Wires::HOST, Server::on_one_port, more)?;
         let ports = cluster.ingesters.iter().map(Server::grpc_port).chain(cluster.distributors.iter().map(Server::port));
         ports.chain([cluster.etcd.port(), cluster.s3.port()]).for_each(|port| wires.lay(port));

@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, clippy::print_stderr, reason = "tests on real processes")]
 
 use integration_tests::ledger::Ledger;
-use integration_tests::{Client, Cluster, GENEROUS, Server, chaos, entries, form, now_ns, push_body, until};
+use integration_tests::{Client, Cluster, Cut, GENEROUS, Harm, Server, Way, Wires, chaos, entries, form, now_ns, push_body, until};
 use serde_json::Value;
 use skald_testkit::S3Server;
 use std::collections::BTreeSet;
@@ -144,12 +144,10 @@ fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies(
     assert_eq!(total(&cluster.queriers[0]), 520.0);
     assert_eq!(cluster.queriers[0].metric("skald_querier_processed_lines_total"), 10.0, "ingesters send only what passes the line filter");
 
-    let delete = |querier: &Server, other: &Server, n: usize| {
+    let delete = |querier: &Server, n: usize| {
         let (query, start) = (format!(r#"{{job="shared"}} |= "n={n} ""#), (start / 1_000_000_000).to_string());
         let path = format!("/loki/api/v1/delete?{}", form(&[("query", query.as_str()), ("start", start.as_str())]));
         assert_eq!(querier.post(&path, &[], b"").status, 204);
-        // The other querier learns of it through its etcd watch, which may lag on a busy machine.
-        until("the other querier knows the request", || other.get("/loki/api/v1/delete").text().contains(&format!("n={n} ")).then_some(()));
     };
     let check = |querier: &Server, deleted: &[usize]| {
         assert_eq!(total(querier), 520.0 - deleted.iter().sum::<usize>() as f64);
@@ -166,15 +164,40 @@ fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies(
             })
         })
     };
-    delete(&cluster.queriers[0], &cluster.queriers[1], 17);
+    delete(&cluster.queriers[0], 17);
     check(&cluster.queriers[1], &[17]);
     cluster.ingesters.iter().for_each(Server::flush);
     let asking = check_shared(&cluster, &[17]);
-    delete(&cluster.queriers[1 - asking], &cluster.queriers[asking], 87);
+    delete(&cluster.queriers[1 - asking], 87);
     check(&cluster.queriers[asking], &[17, 87]);
     let asking = check_shared(&cluster, &[17, 87]);
     cluster.queriers[1 - asking].kill();
     check(&cluster.queriers[asking], &[17, 87]);
+}
+
+#[test]
+fn a_delete_is_in_force_at_once_on_a_querier_that_hears_nothing_from_etcd() {
+    let wires = Wires::default();
+    let Some(cluster) = Cluster::wired(&wires, &format!("auth_enabled: false\n{GENEROUS}{MAY_DELETE}")).map(Cluster::started) else {
+        return;
+    };
+    until("all ingesters take pushes", || (active(&cluster).len() == 3).then_some(()));
+    let (deaf, at, count) = (&cluster.queriers[1], now_ns() - 5_000_000_000, r#"sum(count_over_time({job=~".+"}[1h]))"#);
+    for job in ["a", "b", "c", "d"] {
+        cluster.distributors[0].push("", &push_body(&[("job", job)], &[(at, "line".to_owned())]));
+    }
+    assert_eq!(deaf.total(count), 4.0);
+    wires.cut(vec![Cut { client: Some(deaf.pid()), port: cluster.etcd.port(), harm: Harm::Hold(Way::Both) }]);
+    let delete = |job: &str| {
+        let params = form(&[("query", &format!(r#"{{job="{job}"}}"#)), ("start", &(at / 1_000_000_000).to_string())]);
+        assert_eq!(cluster.queriers[0].post(&format!("/loki/api/v1/delete?{params}"), &[], b"").status, 204);
+    };
+    delete("a");
+    assert_eq!(deaf.total(count), 3.0);
+    delete("b");
+    assert_eq!(deaf.get("/loki/api/v1/label/job/values").json()["data"], serde_json::json!(["c", "d"]));
+    delete("c");
+    assert_eq!(deaf.get("/loki/api/v1/delete").json().as_array().map(Vec::len), Some(3));
 }
 
 #[test]

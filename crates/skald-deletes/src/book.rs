@@ -4,19 +4,23 @@ use crate::{Hold, Request};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skald_model::ErrorKind;
-use skald_model::seam::Random;
 use skald_store::{Numbered, NumberedError, ObjectStore};
 
 /// Folder of the books in a store.
 pub const FOLDER: &str = "~deletes/";
+/// A writer recognises its change until this many others have followed.
+const CHANGES_KEPT: usize = 256;
 
 /// The requests and holds of all tenants at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Book {
     /// Consecutive, starting at 1. 0 means that there is no book.
     pub number: u64,
-    /// Random per put, to distinguish writers.
+    /// The random id of the change that made this book.
     put: String,
+    /// Ids of the latest changes, oldest first.
+    #[serde(default)]
+    changes: Vec<String>,
     /// Highest request number assigned so far.
     #[serde(default)]
     pub last_request: u64,
@@ -62,11 +66,15 @@ impl Book {
         }
     }
 
-    /// The next book, with `change` applied.
-    pub(crate) fn followed_by(&self, random: &dyn Random, change: impl FnOnce(&mut Book)) -> Book {
-        let mut next = Book { number: self.number + 1, put: format!("{:032x}", random.next_id()), ..self.clone() };
-        change(&mut next);
-        next
+    /// The next book, to be altered by the change `id`.
+    pub(crate) fn successor(mut self, id: &str) -> Book {
+        self.changes.drain(..self.changes.len().saturating_sub(CHANGES_KEPT));
+        self.changes.push(id.to_owned());
+        Book { number: self.number + 1, put: id.to_owned(), ..self }
+    }
+
+    pub(crate) fn has_change(&self, id: &str) -> bool {
+        self.changes.iter().any(|change| change == id)
     }
 
     /// Stores the book. Returns `false` if another writer took its number or has published a higher one.

@@ -150,7 +150,7 @@ async fn list(State(api): State<Api>, request: HttpRequest) -> Result<Response, 
     let (tenant, params) = asked(&api, request)?;
     let get = |name: &str| params.get(name).map_or("", String::as_str);
     let (start, end) = (time(get("start"), "start")?, time(get("end"), "end")?);
-    let in_force = api.deletes.in_force().await?;
+    let in_force = api.deletes.read().await?;
     let overlaps = |request: &&crate::Request| start.is_none_or(|at| request.end >= at) && end.is_none_or(|at| request.start <= at);
     let requests: Vec<Value> = in_force.requests(&tenant).filter(overlaps).map(|request| shown(request, &in_force)).collect();
     // Loki's clients expect `null` instead of an empty list.

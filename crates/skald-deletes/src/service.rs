@@ -140,6 +140,11 @@ impl Deletes {
         self.0.known.read().in_force.clone()
     }
 
+    /// Whether a later book than that of `in_force` has been announced.
+    pub fn is_outdated(&self, in_force: &InForce) -> bool {
+        self.0.news.newest() > in_force.book.number
+    }
+
     /// The current deletes and holds.
     ///
     /// # Errors
@@ -147,7 +152,7 @@ impl Deletes {
     pub async fn in_force(&self) -> Result<Arc<InForce>, DeletesError> {
         let known = {
             let known = self.0.known.read();
-            let is_current = known.read_at.is_some() && self.0.news.newest() <= known.in_force.book.number;
+            let is_current = known.read_at.is_some() && !self.is_outdated(&known.in_force);
             let is_old = known.read_at.is_none_or(|at| self.0.seams.clock.monotonic().saturating_sub(at) >= FRESH);
             is_current.then(|| (known.in_force.clone(), is_old))
         };
@@ -209,10 +214,6 @@ impl Deletes {
         let id = self.draw_id();
         let created = self.0.seams.clock.now();
         self.change(|book| {
-            // An attempt that seemed to lose a race may have succeeded, with others building on it.
-            if book.requests.iter().any(|request| request.id == id && request.created == created) {
-                return Ok(());
-            }
             if let Some(hold) = book.holds.iter().find(|hold| hold.tenant == *tenant && hold.range().overlaps(start, end)) {
                 return Err(DeletesError::Held(Box::new(hold.clone())));
             }
@@ -287,7 +288,6 @@ impl Deletes {
         let (TimeRange { start, end }, created) = (range, self.0.seams.clock.now());
         let hold = Hold { id: self.draw_id(), tenant: tenant.clone(), start, end, reason: reason.to_owned(), created };
         self.change(|book| {
-            book.holds.retain(|other| *other != hold);
             if book.holds.iter().filter(|other| other.tenant == *tenant).count() >= HOLDS_MAX {
                 return Err(DeletesError::TooManyHolds);
             }
@@ -318,24 +318,52 @@ impl Deletes {
         format!("{:08x}", self.0.seams.random.next_u64() as u32)
     }
 
-    /// Applies `change` to the newest book and publishes it. Calls `change` again after losing a race.
+    /// Applies `change` to the newest book, once, and publishes it.
     async fn change(&self, change: impl Fn(&mut Book) -> Result<(), DeletesError>) -> Result<(), DeletesError> {
-        let _turn = self.0.turn.lock().await;
-        let (store, random) = (self.0.store.as_ref(), self.0.seams.random.as_ref());
-        for attempt in 0..ATTEMPTS_MAX {
-            let newest = Book::newest(store).await?;
-            let mut done = Ok(());
-            let next = newest.followed_by(random, |book| done = change(book));
-            // It was there at the first attempt, which may have removed it after all.
-            if attempt == 0 || !matches!(done, Err(DeletesError::NotFound | DeletesError::NoSuchHold)) {
-                done?;
+        let turn = self.0.turn.lock().await;
+        let (store, id) = (self.0.store.as_ref(), format!("{:032x}", self.0.seams.random.next_id()));
+        for _ in 0..ATTEMPTS_MAX {
+            let mut book = Book::newest(store).await?;
+            // An attempt that seemed to lose a race may have succeeded, with others building on it.
+            if !book.has_change(&id) {
+                book = book.successor(&id);
+                change(&mut book)?;
+                if !book.publish(store).await? {
+                    continue;
+                }
             }
-            if next.publish(store).await? {
-                let number = next.number;
-                self.take(next);
-                return self.0.news.tell(number).await.map_err(DeletesError::Untold);
-            }
+            let number = book.number;
+            self.take(book);
+            drop(turn);
+            return self.0.news.tell(number).await.map_err(DeletesError::Untold);
         }
         Err(DeletesError::Busy)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use futures::executor::block_on;
+    use skald_store::{Fault, FaultyStore, MemoryStore, Operation};
+    use skald_testkit::SimWorld;
+
+    #[test]
+    fn a_change_counts_once_whether_another_overtakes_it_or_builds_on_it() {
+        for fault in [Fault::Hang, Fault::HoldAnswer] {
+            let (seams, tenant) = (SimWorld::new(1).seams(), TenantId::parse("t").expect("valid"));
+            let store = FaultyStore::new(Arc::new(MemoryStore::new()), seams.clock.clone(), seams.random.clone());
+            let [slow, fast] = [(); 2].map(|()| Deletes::new(store.clone(), seams.clone(), Arc::new(NoOtherProcess)));
+            let id = block_on(slow.add(&tenant, "{a=\"b\"}", Timestamp(0), Timestamp(1))).expect("accepted");
+            let [seven, hundred] = [7, 100].map(|entries| Progress { removed: [(id.clone(), entries)].into(), ..Progress::default() });
+            store.inject(fault.on(Operation::PutIfAbsent).times(1));
+            let mut noting = Box::pin(slow.note(&tenant, &seven));
+            assert!((&mut noting).now_or_never().is_none());
+            block_on(fast.note(&tenant, &hundred)).expect("noted");
+            store.release();
+            block_on(noting).expect("noted");
+            assert_eq!(block_on(Book::newest(store.as_ref())).expect("readable").requests[0].removed, 107, "{fault:?}");
+        }
     }
 }

@@ -16,6 +16,8 @@ struct Inner {
     /// End of each name and of each value in `text`.
     ends: Box<[u32]>,
     fingerprint: Fingerprint,
+    /// As bytes, which need no padding.
+    wide_fingerprint: [u8; 16],
 }
 
 /// 64-bit xxh3 of a label set's names and values: the same on every machine. Equal sets have equal fingerprints, not the reverse.
@@ -65,8 +67,11 @@ impl Labels {
                 ends.push(u32::try_from(text.len()).map_err(|_| LabelsError::TooLarge)?);
             }
         }
-        let fingerprint = Fingerprint(hasher(&text, &ends).digest());
-        Ok(Labels(Arc::new(Inner { text: text.into(), ends: ends.into(), fingerprint })))
+        let mut hasher = Xxh3Default::new();
+        hasher.update(text.as_bytes());
+        ends.iter().for_each(|end| hasher.update(&end.to_le_bytes()));
+        let (fingerprint, wide_fingerprint) = (Fingerprint(hasher.digest()), hasher.digest128().to_le_bytes());
+        Ok(Labels(Arc::new(Inner { text: text.into(), ends: ends.into(), fingerprint, wide_fingerprint })))
     }
 
     /// Names and values in name order.
@@ -120,20 +125,13 @@ impl Labels {
 
     /// A hash wide enough to rule out collisions within a tenant, for tracking label sets without storing them.
     pub fn wide_fingerprint(&self) -> u128 {
-        hasher(&self.0.text, &self.0.ends).digest128()
+        u128::from_le_bytes(self.0.wide_fingerprint)
     }
 
     /// Bytes of all names and values.
     pub fn text_len(&self) -> usize {
         self.0.text.len()
     }
-}
-
-fn hasher(text: &str, ends: &[u32]) -> Xxh3Default {
-    let mut hasher = Xxh3Default::new();
-    hasher.update(text.as_bytes());
-    ends.iter().for_each(|end| hasher.update(&end.to_le_bytes()));
-    hasher
 }
 
 impl PartialEq for Labels {

@@ -1,5 +1,6 @@
 //! Caches the chunks of ingesters' memtables, so that repeated queries fetch only new entries.
 
+use crate::metrics::ChunkMetrics;
 use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
@@ -15,7 +16,10 @@ const TYPICAL_CHUNK_BYTES: u64 = 16 << 10;
 type Key = (TenantId, DiskId, GenerationPart, ChunkId);
 type Chunk = (Labels, Arc<Rows>);
 
-pub(crate) struct ChunkCache(Mutex<State>);
+pub(crate) struct ChunkCache {
+    state: Mutex<State>,
+    metrics: ChunkMetrics,
+}
 
 struct State {
     chunks: Cache<Key, Chunk, Weight>,
@@ -41,16 +45,17 @@ pub(crate) struct Collected {
 }
 
 impl ChunkCache {
-    pub(crate) fn new(bytes: u64) -> Self {
+    pub(crate) fn new(bytes: u64, metrics: ChunkMetrics) -> Self {
         let chunks = Cache::with_weighter((bytes / TYPICAL_CHUNK_BYTES) as usize, bytes, Weight);
-        ChunkCache(Mutex::new(State { chunks, oldest: FxHashMap::default() }))
+        ChunkCache { state: Mutex::new(State { chunks, oldest: FxHashMap::default() }), metrics }
     }
 
     /// Frees the chunks of all but these generations of an ingester, once the oldest is flushed.
     pub(crate) fn keep_only(&self, disk: DiskId, unflushed: &[GenerationPart]) {
-        let State { chunks, oldest } = &mut *self.0.lock();
+        let State { chunks, oldest } = &mut *self.state.lock();
         if oldest.get(&disk).is_some_and(|oldest| !unflushed.contains(oldest)) {
             chunks.retain(|(_, of, generation, _), _| *of != disk || unflushed.contains(generation));
+            self.metrics.bytes.set(chunks.weight() as i64);
             oldest.remove(&disk);
             oldest.extend(unflushed.first().map(|first| (disk, *first)));
         }
@@ -60,7 +65,7 @@ impl ChunkCache {
     pub(crate) fn look_up(&self, tenant: &TenantId, disk: DiskId, wanted: &[Withheld]) -> Collected {
         let mut found = Collected { disk, cached: FxHashSet::default(), missing: FxHashSet::default(), streams: BTreeMap::new() };
         for of_stream in wanted.chunk_by(|one, two| (one.generation, one.id.stream) == (two.generation, two.id.stream)) {
-            let (state, mut taken) = (self.0.lock(), 0);
+            let (state, mut taken) = (self.state.lock(), 0);
             for Withheld { generation, id, .. } in of_stream {
                 let Some((labels, rows)) = state.chunks.get(&(tenant.clone(), disk, *generation, *id)) else { break };
                 found.add(*generation, labels, rows.clone());
@@ -69,6 +74,8 @@ impl ChunkCache {
             }
             found.missing.extend(of_stream[taken..].iter().map(|chunk| chunk.id));
         }
+        self.metrics.hits.inc_by(found.cached.len() as u64);
+        self.metrics.misses.inc_by(found.missing.len() as u64);
         found
     }
 
@@ -79,8 +86,9 @@ impl ChunkCache {
                 collected.add(generation, labels, rows.clone());
                 let id = ChunkId::of(labels, rows);
                 if collected.missing.contains(&id) {
-                    let mut state = self.0.lock();
+                    let mut state = self.state.lock();
                     state.chunks.insert((tenant.clone(), collected.disk, generation, id), (labels.clone(), rows.clone()));
+                    self.metrics.bytes.set(state.chunks.weight() as i64);
                     state.oldest.entry(collected.disk).and_modify(|oldest| *oldest = generation.min(*oldest)).or_insert(generation);
                 }
             }

@@ -6,6 +6,7 @@
 
 mod asking;
 mod chunks;
+mod deletes;
 mod limits;
 mod member;
 mod members;
@@ -71,17 +72,9 @@ struct Inner {
 impl Replicas {
     pub fn new(parts: Parts) -> Self {
         let Parts { views, numbers, connect, limits, clock, spawner, cache_bytes, metrics } = parts;
+        let chunks = chunks::ChunkCache::new(cache_bytes, metrics.chunks.clone());
         let members = Members::new(connect, clock.clone(), metrics);
-        Replicas(Arc::new(Inner {
-            views,
-            numbers,
-            members,
-            limits,
-            clock,
-            spawner,
-            changes: views::Changes::default(),
-            chunks: chunks::ChunkCache::new(cache_bytes),
-        }))
+        Replicas(Arc::new(Inner { views, numbers, members, limits, clock, spawner, changes: views::Changes::default(), chunks }))
     }
 }
 

@@ -1,6 +1,7 @@
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use std::time::Duration;
@@ -13,6 +14,14 @@ const BUCKETS: [f64; 10] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 5
 pub struct Metrics {
     calls: Family<OfCall, Counter>,
     seconds: Family<OfIngester, Histogram, fn() -> Histogram>,
+    pub(crate) chunks: ChunkMetrics,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct ChunkMetrics {
+    pub(crate) bytes: Gauge,
+    pub(crate) hits: Counter,
+    pub(crate) misses: Counter,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -32,10 +41,14 @@ impl Metrics {
     /// The registry supplies the `skald` prefix.
     pub fn register(registry: &mut Registry) -> Self {
         let seconds = Family::new_with_constructor((|| Histogram::new(BUCKETS)) as fn() -> Histogram);
-        let metrics = Metrics { calls: Family::default(), seconds };
+        let metrics = Metrics { calls: Family::default(), seconds, chunks: ChunkMetrics::default() };
         registry.register("replica_calls", "Calls of ingesters, by what came of them", metrics.calls.clone());
         let help = "Time until an ingester had answered a call, or was not waited for any longer";
         registry.register("replica_call_seconds", help, metrics.seconds.clone());
+        let ChunkMetrics { bytes, hits, misses } = metrics.chunks.clone();
+        registry.register("replica_chunk_cache_bytes", "Bytes of the ingesters' unflushed chunks in the cache", bytes);
+        registry.register("replica_chunk_cache_hits", "Unflushed chunks found in the cache", hits);
+        registry.register("replica_chunk_cache_misses", "Unflushed chunks that had to be asked for", misses);
         metrics
     }
 

@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, FutureExt, try_join_all};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use skald_model::{DiskId, TenantId};
 use skald_ring::Member;
-use skald_rpc::{Came, Copies, Ingester, Replication, Replies, Reply, SelectError, SelectRequest, Selected, SelectedRows};
+use skald_rpc::{Came, Copies, Ingester, Replication, Replies, Reply, SelectError, SelectRequest, Selected, SelectedRows, Tallies};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -168,14 +168,14 @@ pub(crate) async fn ask(
     if selected.covered.iter().any(|covered| covered.disk != disk) {
         return Err(SelectError::Unavailable("another disk is at the address of the ingester".to_owned()));
     }
-    let rows = std::mem::replace(&mut selected.rows, stream::empty().boxed());
-    let rows = rows.try_fold(Vec::new(), |mut all, rows| {
-        let bytes = rows.bytes();
-        let fits = room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(bytes)).is_ok();
-        all.push(rows);
-        std::future::ready(if fits { Ok(all) } else { Err(SelectError::NoRoom) })
-    });
-    let rows = rows.await?;
+    let take_room =
+        |bytes| room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(bytes)).or(Err(SelectError::NoRoom));
+    take_room(selected.covered.iter().flat_map(|covered| &covered.tallies).map(Tallies::bytes).sum())?;
+    let (mut pieces, mut rows) = (std::mem::replace(&mut selected.rows, stream::empty().boxed()), Vec::new());
+    while let Some(piece) = pieces.try_next().await? {
+        take_room(piece.bytes())?;
+        rows.push(piece);
+    }
     Ok((selected, rows))
 }
 

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 /// Scheduling rounds before the clock advances.
 const ROUNDS: usize = 4;
+pub(crate) const CACHE_BYTES: u64 = 1 << 20;
 
 pub(crate) struct Cluster {
     pub(crate) world: SimWorld,
@@ -30,6 +31,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Arc<Node>>,
     pub(crate) ring: Arc<FixedRing>,
     pub(crate) numbers: Arc<ViewNumbers>,
+    pub(crate) metrics: Metrics,
 }
 
 /// An ingester controlled by the test.
@@ -130,6 +132,7 @@ impl Cluster {
         let by_address: HashMap<String, Arc<Node>> =
             nodes.iter().enumerate().map(|(number, node)| (number.to_string(), node.clone())).collect();
         let numbers: Arc<ViewNumbers> = Arc::default();
+        let metrics = Metrics::register(&mut Default::default());
         let replicas = Replicas::new(Parts {
             views: ring.clone(),
             numbers: numbers.clone(),
@@ -137,10 +140,10 @@ impl Cluster {
             limits: Arc::new(Limits::default()),
             clock: world.clock.clone(),
             spawner: world.spawner.clone(),
-            cache_bytes: 1 << 20,
-            metrics: Metrics::register(&mut Default::default()),
+            cache_bytes: CACHE_BYTES,
+            metrics: metrics.clone(),
         });
-        Cluster { world, replicas, nodes, ring, numbers }
+        Cluster { world, replicas, nodes, ring, numbers, metrics }
     }
 
     /// From now on, the answers of one ingester say that it knows this view.

@@ -73,7 +73,7 @@ impl ChunkId {
 }
 
 /// A selected chunk that was not sent.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Withheld {
     pub generation: GenerationPart,
     pub id: ChunkId,
@@ -103,7 +103,7 @@ impl Tally {
 }
 
 /// An ingester's tallies of the selected streams and hours.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tallies {
     /// Earlier generations are not tallied.
     pub since: Generation,
@@ -112,6 +112,12 @@ pub struct Tallies {
     pub list: Vec<Tally>,
     /// All selected chunks, by generation and stream, if they were too many to send.
     pub withheld: Vec<Withheld>,
+}
+
+impl Tallies {
+    pub fn bytes(&self) -> u64 {
+        (size_of_val(&self.list[..]) + size_of_val(&self.withheld[..])) as u64
+    }
 }
 
 /// The entries of one ingester that a query gets from others.

@@ -29,6 +29,8 @@ const NEEDS_VERSION: &str = "skald-needs-version";
 const HAS_VERSION: &str = "skald-version";
 /// Request and response header: the highest ring view number known to the sender.
 const VIEW: &str = "skald-view";
+/// Request and response header: the highest version of the delete requests known to the sender.
+const DELETES: &str = "skald-deletes";
 
 /// Approximate limit on row or object bytes per message. Only a single row may exceed it.
 const PIECE_BYTES: usize = 2 << 20;

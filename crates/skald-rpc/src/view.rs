@@ -1,12 +1,13 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The ring view numbers that this process knows. Shared by all its incoming and outgoing calls.
+/// The versions of the ring and of the delete requests that this process knows. They travel with every call to an ingester and its answer.
 #[derive(Debug, Default)]
 pub struct ViewNumbers {
     known: AtomicU64,
     heard: AtomicU64,
     /// How often a number above `known` was heard.
     reports: AtomicU64,
+    deletes: AtomicU64,
 }
 
 /// A moment for [`ViewNumbers::heard_since`].
@@ -40,6 +41,15 @@ impl ViewNumbers {
     /// have lost it.
     pub fn heard_since(&self, mark: Mark) -> u64 {
         if self.mark().0 > mark.0 { self.heard() } else { self.heard().min(self.known()) }
+    }
+
+    /// The highest version of the delete requests that is known to exist.
+    pub fn deletes(&self) -> u64 {
+        self.deletes.load(Ordering::SeqCst)
+    }
+
+    pub fn hear_of_deletes(&self, number: u64) {
+        self.deletes.fetch_max(number, Ordering::SeqCst);
     }
 
     /// Another process knows view `number`.

@@ -27,7 +27,7 @@ pub(super) async fn create(State(api): State<Api>, request: Request) -> Result<R
 
 pub(super) async fn list(State(api): State<Api>, request: Request) -> Result<Response, Refused> {
     let (tenant, _) = called(request)?;
-    Ok(json_answer(&api.deletes.in_force().await?.holds(&tenant, TimeRange::ALL).iter().map(shown).collect()))
+    Ok(json_answer(&api.deletes.read().await?.holds(&tenant, TimeRange::ALL).iter().map(shown).collect()))
 }
 
 pub(super) async fn release(State(api): State<Api>, request: Request) -> Result<StatusCode, Refused> {

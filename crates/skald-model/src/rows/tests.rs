@@ -56,3 +56,28 @@ fn columns_that_do_not_fit_are_refused() {
     assert!(Rows::from_columns(vec![1, 2], vec![3, 2], vec![0; 2], vec![]).is_err());
     assert!(Rows::from_columns(vec![1], vec![1], vec![0; 2], vec![]).is_err());
 }
+
+#[test]
+fn the_fingerprint_covers_all_contents_but_not_the_order_of_columns() {
+    let of = |rows: [(i64, &str, &[(&str, &str, bool)]); 2]| {
+        let mut builder = RowsBuilder::default();
+        for (at, line, metadata) in rows {
+            builder.push(Timestamp(at), line.as_bytes());
+            metadata.iter().for_each(|(name, value, derived)| builder.set_metadata(name, value.as_bytes(), *derived));
+        }
+        builder.finish().fingerprint()
+    };
+    let (x, y) = (("x", "1", false), ("y", "2", false));
+    let original = of([(1, "ab", &[x, y]), (2, "c", &[])]);
+    assert_eq!(original, of([(1, "ab", &[y, x]), (2, "c", &[])]));
+    for (change, other) in [
+        ("time", of([(1, "ab", &[x, y]), (3, "c", &[])])),
+        ("line", of([(1, "ab", &[x, y]), (2, "d", &[])])),
+        ("end of a line", of([(1, "a", &[x, y]), (2, "bc", &[])])),
+        ("row of a value", of([(1, "ab", &[x]), (2, "c", &[y])])),
+        ("swapped values", of([(1, "ab", &[("x", "2", false), ("y", "1", false)]), (2, "c", &[])])),
+        ("derived", of([(1, "ab", &[x, ("y", "2", true)]), (2, "c", &[])])),
+    ] {
+        assert_ne!(original, other, "{change}");
+    }
+}

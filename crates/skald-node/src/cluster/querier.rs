@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use axum::Router;
 use skald_deletes::News;
 use skald_querier::{Peer, Peers, Querier};
+use skald_replicas::Replicas;
 use skald_ring::{Records, Ring};
 use skald_rpc::{FragmentClient, FragmentCounter, Ingester, ReadFailure, fragment_routes};
 use skald_runtime::{Gate, Part, Runtime};
@@ -38,12 +39,12 @@ impl Answering {
         let joined = Joined::new(runtime, records);
         joined.ring.remember(&site.config.storage.data_dir);
         joined.learn_from_peers(runtime);
-        let replicas: Arc<dyn Ingester> = Arc::new(joined.replicas(runtime, site.limits.clone())?);
+        let replicas = joined.replicas(runtime, site.limits.clone())?;
         let (_, remote) = storage::bucket(runtime, &url, &|why| store_ready.not_ready(why)).await?;
         store_ready.ready();
         let objects = shared_objects(&site, remote, replicas.clone(), &joined.ring).await?;
         objects.learn_deletes().await;
-        let querier = site.querier(&objects, replicas);
+        let querier = site.querier(&objects, Arc::new(replicas));
         Ok(Answering { site, joined, objects, querier, gate, ready })
     }
 
@@ -94,35 +95,36 @@ pub fn querier_peers(ring: Ring, own: String, connect: impl Fn(&str) -> Option<A
 ///
 /// # Errors
 /// When the disk fails.
-pub async fn shared_objects(
-    site: &Site,
-    bucket: Arc<dyn ObjectStore>,
-    ingesters: Arc<dyn Ingester>,
-    ring: &Ring,
-) -> Result<Objects, StoreError> {
+pub async fn shared_objects(site: &Site, bucket: Arc<dyn ObjectStore>, ingesters: Replicas, ring: &Ring) -> Result<Objects, StoreError> {
     let tier = site.tier(bucket, false).await?;
     let (sizes, metrics) = site.catalog_parts();
-    let queues = queues_of(ingesters);
+    let queues = queues_of(ingesters.clone());
     let catalog = Catalog::reading(Arc::new(tier.clone()), site.seams.clock.clone(), sizes, metrics, queues);
-    Ok(site.shared_objects(Arc::new(catalog), Some(tier), Arc::new(NewsOfRing(ring.clone()))))
+    Ok(site.shared_objects(Arc::new(catalog), Some(tier), Arc::new(ClusterNews { ring: ring.clone(), ingesters })))
 }
 
-/// Queriers announce deletes to each other through the ring's store.
-struct NewsOfRing(Ring);
+/// Queriers announce deletes through the ingesters, which reaches the next query, and through etcd, which reaches running tails and
+/// survives restarts.
+struct ClusterNews {
+    ring: Ring,
+    ingesters: Replicas,
+}
 
 #[async_trait]
-impl News for NewsOfRing {
+impl News for ClusterNews {
     fn newest(&self) -> u64 {
-        self.0.deletes()
+        self.ring.deletes().max(self.ingesters.deletes())
     }
 
     async fn tell(&self, number: u64) -> Result<(), Box<dyn Error + Send + Sync>> {
-        Ok(self.0.tell_of_deletes(number).await?)
+        let (etcd, ingesters) = futures::future::join(self.ring.tell_of_deletes(number), self.ingesters.tell_of_deletes(number)).await;
+        etcd?;
+        Ok(ingesters?)
     }
 }
 
 /// Reads objects from the ingesters' upload queues.
-fn queues_of(ingesters: Arc<dyn Ingester>) -> ReadQueued {
+fn queues_of(ingesters: Replicas) -> ReadQueued {
     Arc::new(move |name, ranges| {
         let ingesters = ingesters.clone();
         Box::pin(async move {

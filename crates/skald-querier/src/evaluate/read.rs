@@ -12,7 +12,7 @@ use crate::sources::fetch::{self, BlockRef, Fetch, FramesOf, RawBlock};
 use crate::sources::reader::Reader;
 use crate::sources::unit::Unit;
 use skald_block::{Extent, FrameEntry};
-use skald_logql::exec::{LineNeed, Needs};
+use skald_logql::exec::Needs;
 use skald_model::Timestamp;
 use skald_store::ReadError;
 use std::sync::Arc;
@@ -20,8 +20,6 @@ use tracing::{Instrument, instrument};
 
 /// Maximum raw row bytes per job. A single unit may exceed it.
 const JOB_BYTES: u64 = 4 << 20;
-/// Decoded bytes of a row without line and metadata.
-const ROW_BYTES: u64 = 16;
 /// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
 /// Work is split into at least this many jobs for each thread, so that they finish at about the same time.
@@ -61,7 +59,7 @@ impl Reader {
         outcome: Outcome,
     ) -> Result<(Vec<E::State>, Outcome), QueryError> {
         use futures::TryStreamExt;
-        let (at_once, job_bytes) = self.jobs(units.iter().map(|unit| weight(unit, &reading.needs)).sum());
+        let (at_once, job_bytes) = self.jobs(units.iter().map(|unit| unit.weight(&reading.needs)).sum());
         let shared = Arc::new(Shared::new(evaluation, &units, reading, &self.work, outcome));
         let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes, shared.needs()).into_iter().map(Ok));
         jobs.try_for_each_concurrent(at_once, |job| self.run_job(job, shared.clone())).await?;
@@ -149,7 +147,7 @@ impl Reader {
 fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64, needs: &Needs) -> Vec<Vec<Unit>> {
     let (mut jobs, mut bytes) = (Vec::<Vec<Unit>>::new(), u64::MAX);
     for unit in units {
-        let size = weight(&unit, needs);
+        let size = unit.weight(needs);
         if bytes.saturating_add(size) > job_bytes || lazy {
             jobs.push(Vec::new());
             bytes = 0;
@@ -158,11 +156,4 @@ fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64, needs: &Needs) -> Vec
         jobs.last_mut().expect("the first unit makes one").push(unit);
     }
     jobs
-}
-
-/// Roughly the bytes that evaluating a unit decodes.
-fn weight(unit: &Unit, needs: &Needs) -> u64 {
-    let (Unit::Block { block, .. }, LineNeed::None | LineNeed::Lengths) = (unit, needs.lines) else { return unit.raw_bytes() };
-    let columns = block.entry().columns.iter().filter(|column| needs.columns.contains(&column.name));
-    ROW_BYTES * u64::from(block.entry().rows) + columns.map(|column| u64::from(column.extent.raw_len)).sum::<u64>()
 }

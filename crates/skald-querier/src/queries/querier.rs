@@ -226,14 +226,22 @@ impl Querier {
 
     /// The first half of [`Querier::sources`]: it reads no blocks, so rows may be deleted or come twice.
     pub(crate) async fn raw_sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<RawSources, QueryError> {
-        let in_force = self.inner.deletes.in_force().await?;
+        let mut in_force = self.inner.deletes.in_force().await?;
         if checks::is_hidden(wanted.selector(), caller) {
             return Ok((Sources::default(), in_force));
         }
-        in_force.check(caller.tenants(), range)?;
         let reader = self.reader(caller);
         let timer = caller.work().time(Step::Index);
-        let sources = gather::gather(self.ingester(), &reader, caller.tenants(), wanted, range).await?;
+        let mut is_first = true;
+        let sources = loop {
+            in_force.check(caller.tenants(), range)?;
+            let sources = gather::gather(self.ingester(), &reader, caller.tenants(), wanted.clone(), range).await?;
+            // The ingesters may have reported a delete that was accepted before this query began.
+            if !(std::mem::take(&mut is_first) && self.inner.deletes.is_outdated(&in_force)) {
+                break sources;
+            }
+            in_force = self.inner.deletes.in_force().await?;
+        };
         let sources = copies::leave_out(&reader, sources).await?;
         drop(timer);
         if let Some(profiler) = caller.work().profiler() {

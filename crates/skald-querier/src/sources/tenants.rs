@@ -55,8 +55,8 @@ impl View {
     }
 
     /// A stream's labels for series listings, where its own `__tenant_id__` is not renamed and hides the tenant.
-    pub(crate) fn series_labels(&self, labels: &Labels) -> Labels {
-        if labels.get(TENANT_LABEL).is_some() { labels.clone() } else { self.labels(labels).into_owned() }
+    pub(crate) fn series_labels<'a>(&self, labels: &'a Labels) -> Cow<'a, Labels> {
+        if self.is_named && labels.get(TENANT_LABEL).is_none() { self.labels(labels) } else { Cow::Borrowed(labels) }
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
         let own = Labels::from_pairs([("app", "x"), (TENANT_LABEL, "own")]).expect("distinct");
         let several = &views(&["a", "b"], "{}")[0];
         assert_eq!(several.labels(&own).to_string(), r#"{__tenant_id__="a", app="x", original___tenant_id__="own"}"#);
-        assert_eq!(several.series_labels(&own), own);
+        assert_eq!(*several.series_labels(&own), own);
         assert_eq!(views(&["a"], "{}")[0].labels(&own).as_ref(), &own);
     }
 }

@@ -3,11 +3,14 @@
 use crate::sources::fetch::BlockRef;
 use crate::sources::{Place, RunSource, Sources, StreamSources};
 use skald_block::Run;
-use skald_logql::exec::Selection;
+use skald_logql::exec::{LineNeed, Needs, Selection};
 use skald_model::{Labels, Rows, Timestamp};
 use skald_store::OpenObject;
 use std::ops::Range;
 use std::sync::Arc;
+
+/// Decoded bytes of a row without line and metadata.
+const ROW_BYTES: u64 = 16;
 
 /// Rows that are read and evaluated together.
 #[derive(Clone)]
@@ -42,6 +45,13 @@ impl Unit {
             Unit::Memory { rows, .. } => rows.line_bytes().len() as u64,
             Unit::Block { block, .. } => u64::from(block.entry().line_bytes),
         }
+    }
+
+    /// Roughly the bytes that evaluating it decodes.
+    pub(crate) fn weight(&self, needs: &Needs) -> u64 {
+        let (Unit::Block { block, .. }, LineNeed::None | LineNeed::Lengths) = (self, needs.lines) else { return self.raw_bytes() };
+        let columns = block.entry().columns.iter().filter(|column| needs.columns.contains(&column.name));
+        ROW_BYTES * u64::from(block.entry().rows) + columns.map(|column| u64::from(column.extent.raw_len)).sum::<u64>()
     }
 
     pub(crate) fn time_span(&self) -> (Timestamp, Timestamp) {

@@ -1,9 +1,10 @@
-use crate::testing::{Cluster, Mood, members, stream, tenant};
+use crate::testing::{CACHE_BYTES, Cluster, Mood, members, stream, tenant};
 use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
-use skald_model::{Generation, TimeRange, Timestamp};
+use skald_model::{Generation, StreamRows, TimeRange, Timestamp};
 use skald_ring::{MemberState, View};
 use skald_rpc::{Ingester, Replication, Replies, SelectError, SelectRequest, Tallies, Tally};
+use skald_testkit::{labels, rows};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -167,8 +168,9 @@ fn members_that_are_all_in_one_zone_are_waited_for_again_after_an_outage() {
     assert_eq!(ask(&cluster).0, all(30));
 }
 
-/// Each ingester withholds its rows at first, and reports one of `sums`. Returns how many entries each has sent.
-fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<Mutex<[u64; 3]>> {
+/// Each ingester withholds its rows at first, and reports one of `sums`. After that, the first behaves as `later` says. Returns how many
+/// entries each has sent.
+fn withhold(cluster: &Cluster, sums: [u128; 3], later: Mood) -> Arc<Mutex<[u64; 3]>> {
     let sent = Arc::new(Mutex::new([0; 3]));
     for (number, sum) in sums.into_iter().enumerate() {
         let (sent, hour) = (sent.clone(), Tally::hour_of(Timestamp(1)));
@@ -181,7 +183,11 @@ fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<
                     answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Vec::new() });
                     Replication::Tally { rows_max: 0 }.apply(&mut rows, answer.covered[0].tallies.as_mut());
                 }
-                _ if second_call_fails && number == 0 => return Err(SelectError::Unavailable("killed".to_owned())),
+                _ if number == 0 && later == Mood::Silent => {
+                    answer.rows = Box::pin(futures::stream::pending());
+                    return Ok(());
+                }
+                _ if number == 0 && later == Mood::Dead => return Err(SelectError::Unavailable("killed".to_owned())),
                 other => other.apply(&mut rows, None),
             }
             sent.lock()[number] += super::entries_of(&rows);
@@ -194,22 +200,49 @@ fn withhold(cluster: &Cluster, sums: [u128; 3], second_call_fails: bool) -> Arc<
 
 #[test]
 fn withheld_rows_come_from_one_of_equal_replicas_and_from_the_others_if_it_fails() {
-    for (sums, fails, want) in [([7, 7, 7], false, [30, 0, 0]), ([7, 7, 8], false, [30, 0, 30]), ([7, 7, 7], true, [0, 30, 30])] {
+    for (sums, later, want, seconds) in [
+        ([7, 7, 7], Mood::Fine, [30, 0, 0], 0),
+        ([7, 7, 8], Mood::Fine, [30, 0, 30], 0),
+        ([7, 7, 7], Mood::Dead, [0, 30, 30], 0),
+        ([7, 7, 7], Mood::Silent, [0, 30, 30], 11),
+    ] {
         let cluster = filled(3);
-        let sent = withhold(&cluster, sums, fails);
-        let (apps, missing, _) = ask(&cluster);
-        assert_eq!((apps, missing, *sent.lock()), (all(30), Vec::new(), want));
+        let sent = withhold(&cluster, sums, later);
+        let (apps, missing, took) = ask(&cluster);
+        assert_eq!((apps, missing, *sent.lock(), took.as_secs()), (all(30), Vec::new(), want, seconds));
     }
 }
 
 #[test]
 fn a_chunk_is_fetched_once_until_its_generation_is_flushed() {
     let cluster = filled(3);
-    let sent = withhold(&cluster, [7; 3], false);
+    let sent = withhold(&cluster, [7; 3], Mood::Fine);
     let found_and_sent = || (ask(&cluster).0, std::mem::take(&mut sent.lock()[0]));
     assert_eq!([found_and_sent(), found_and_sent()], [(all(30), 30), (all(30), 0)]);
     cluster.push(vec![stream("app-30", 1)]).expect("all are well");
     assert_eq!(found_and_sent(), (all(31), 1));
     cluster.replicas.0.chunks.keep_only(skald_model::DiskId(1), &[]);
     assert_eq!(found_and_sent(), (all(31), 31));
+}
+
+#[test]
+fn evicted_chunks_are_fetched_again() {
+    let (cluster, line) = (Cluster::new(3), "x".repeat(CACHE_BYTES as usize / 10));
+    cluster.push(all(30).iter().map(|app| StreamRows::new(labels(&[("app", app)]), rows(&[(1, &line)]))).collect()).expect("all are well");
+    cluster.world.spawner.run_until_idle();
+    let sent = withhold(&cluster, [7; 3], Mood::Fine);
+    assert_eq!([ask(&cluster).0, ask(&cluster).0], [all(30), all(30)]);
+    let (cache, sent) = (&cluster.metrics.chunks, sent.lock()[0]);
+    assert!((50..60).contains(&sent), "{sent}");
+    assert_eq!((cache.misses.get(), cache.hits.get()), (sent, 60 - sent));
+    assert!((CACHE_BYTES / 2..=CACHE_BYTES).contains(&(cache.bytes.get() as u64)));
+}
+
+#[test]
+fn tallies_need_room_even_if_all_rows_are_cached() {
+    let cluster = filled(3);
+    withhold(&cluster, [7; 3], Mood::Fine);
+    ask(&cluster);
+    let small = SelectRequest { room: 1000, ..request("{app=~\".+\"}") };
+    assert!(matches!(cluster.wait(cluster.replicas.select(&tenant(), small)).0, Err(SelectError::NoRoom)));
 }

@@ -3,7 +3,7 @@ use super::copies::put_replication;
 use super::errors::Failed;
 use super::rows::{Joined, tail_batch};
 use super::values::{Damaged, covered, durability, put_placement, refusal};
-use super::{HAS_VERSION, NEEDS_VERSION, VERSION_COMPRESSED, VERSION_NEEDED, VIEW};
+use super::{DELETES, HAS_VERSION, NEEDS_VERSION, VERSION_COMPRESSED, VERSION_NEEDED, VIEW};
 use crate::frame::Frame;
 use crate::{
     Covered, Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, SelectedRows, TailError,
@@ -66,6 +66,7 @@ impl IngesterClient {
         let mut request = Request::new(message);
         request.metadata_mut().insert(NEEDS_VERSION, MetadataValue::from(VERSION_NEEDED));
         request.metadata_mut().insert(VIEW, MetadataValue::from(self.views.known()));
+        request.metadata_mut().insert(DELETES, MetadataValue::from(self.views.deletes()));
         put_trace(request.metadata_mut().as_mut());
         request
     }
@@ -80,6 +81,7 @@ impl IngesterClient {
     fn hear(&self, metadata: &MetadataMap) {
         let number = |name| metadata.get(name).and_then(|number| number.to_str().ok()?.parse().ok()).unwrap_or(0);
         self.views.hear(number(VIEW));
+        self.views.hear_of_deletes(number(DELETES));
         // Without a version, the ingester may have been rolled back to a release that reports none.
         self.version.store(number(HAS_VERSION), Ordering::Relaxed);
     }

@@ -91,3 +91,20 @@ pub(super) fn replication(rows_max: Option<u64>, copies: Option<wire::Copies>) -
     let copies = Arc::new(Copies { since: Generation(sent.since), streams, needed_from: Timestamp(sent.needed_from) });
     Ok(Replication::Skip { copies, cached: records(ID_BYTES, &sent.cached, id)? })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tallies_arrive_whole_or_as_an_error() {
+        let tally = Tally { stream: 1, hour: Tally::hour_of(Timestamp(5)), until: Timestamp(9), sum: 2 };
+        let (generation, id) = (GenerationPart { generation: Generation(3), part: 4 }, ChunkId { stream: 1, rows: 6 });
+        let withheld = vec![Withheld { generation, id, times: (Timestamp(7), Timestamp(8)) }];
+        let whole = Tallies { since: Generation(2), list: vec![tally], withheld };
+        let sent = put_tallies(&whole);
+        assert_eq!(tallies(sent.clone()).ok(), Some(whole));
+        assert!((1..TALLY_BYTES).all(|len| tallies(wire::Tallies { list: sent.list.slice(..len), ..sent.clone() }).is_err()));
+        assert!((1..WITHHELD_BYTES).all(|len| tallies(wire::Tallies { withheld: sent.withheld.slice(..len), ..sent.clone() }).is_err()));
+    }
+}

@@ -2,7 +2,7 @@ use super::copies::replication;
 use super::errors::{put_push_error, put_read_failure, put_select_error, put_tail_error};
 use super::rows::{select_responses, tail_responses};
 use super::values::{Damaged, placement, put_covered, put_durability, put_refusal};
-use super::{HAS_VERSION, NEEDS_VERSION, PIECE_BYTES, VERSION, VIEW};
+use super::{DELETES, HAS_VERSION, NEEDS_VERSION, PIECE_BYTES, VERSION, VIEW};
 use crate::frame::{Frame, decompress};
 use crate::{Ingester, PushBatch, PushError, Replies, SelectRequest, TailRequest, ViewNumbers};
 use axum::Router;
@@ -33,7 +33,12 @@ pub fn ingester_routes(
     push_bytes_max: usize,
     stopping: impl Future<Output = ()> + Send + 'static,
 ) -> Router {
-    let adapter = Adapter { ingester, push_bytes_max, stopping: stopping.boxed().shared() };
+    routes(Adapter { ingester, push_bytes_max, stopping: stopping.boxed().shared() }, views)
+}
+
+/// Not generic, so that the service is compiled in this crate, with its optimisation level.
+fn routes(adapter: Adapter, views: Arc<ViewNumbers>) -> Router {
+    let push_bytes_max = adapter.push_bytes_max;
     let service = IngesterServer::new(adapter).max_decoding_message_size(push_bytes_max);
     let service = service.map_request(|request: HttpRequest| request.map(tonic::body::Body::new));
     let path = format!("/{}/{{*call}}", wire::ingester_server::SERVICE_NAME);
@@ -44,6 +49,7 @@ pub fn ingester_routes(
 async fn exchange_numbers(State(views): State<Arc<ViewNumbers>>, request: HttpRequest, next: Next) -> HttpResponse {
     let needed = number(request.headers(), NEEDS_VERSION);
     views.hear(number(request.headers(), VIEW));
+    views.hear_of_deletes(number(request.headers(), DELETES));
     let mut response = if needed <= VERSION {
         next.run(request).await
     } else {
@@ -51,6 +57,7 @@ async fn exchange_numbers(State(views): State<Arc<ViewNumbers>>, request: HttpRe
         Status::unimplemented(text).into_http()
     };
     response.headers_mut().insert(VIEW, HeaderValue::from(views.known()));
+    response.headers_mut().insert(DELETES, HeaderValue::from(views.deletes()));
     response.headers_mut().insert(HAS_VERSION, HeaderValue::from(VERSION));
     response
 }

@@ -484,8 +484,8 @@ impl Life {
             cache_bytes: site.config.ingester.memory_budget.0,
             metrics: site.metrics.register(skald_replicas::Metrics::register),
         });
-        let ingesters: Arc<dyn Ingester> = Arc::new(replicas.clone());
-        let mut querier = site.querier(&shared_objects(site, cluster.bucket.clone(), ingesters.clone(), &ring).await?, ingesters);
+        let objects = shared_objects(site, cluster.bucket.clone(), replicas.clone(), &ring).await?;
+        let mut querier = site.querier(&objects, Arc::new(replicas.clone()));
         let mut announcement = None;
         if self.release == Release::Current {
             let connect = move |to: &str| Some(link(to) as Arc<dyn FragmentCounter>);

@@ -13,6 +13,7 @@ pub struct Metrics {
     pub(super) footer_hits: Counter,
     pub(super) footer_misses: Counter,
     pub(super) page_bytes: Gauge,
+    pub(super) part_bytes: Gauge,
     pub(super) manifests_read: Counter,
     pub(super) manifest_failures: Counter,
     pub(super) index: IndexMetrics,
@@ -28,6 +29,7 @@ impl Metrics {
             footer_hits: Counter::default(),
             footer_misses: Counter::default(),
             page_bytes: Gauge::default(),
+            part_bytes: Gauge::default(),
             manifests_read: Counter::default(),
             manifest_failures: Counter::default(),
             index: IndexMetrics::default(),
@@ -45,6 +47,7 @@ impl Metrics {
         registry.register("footer_cache_misses", "Footers read from the store", metrics.footer_misses.clone());
         registry.register("filter_cache_bytes", "Bytes of filter pages in the cache", metrics.page_bytes.clone());
         registry.register("filter_cache_bytes_limit", "Bytes of filter pages that the cache may hold", page_limit);
+        registry.register("block_cache_bytes", "Bytes of parts of blocks in the cache", metrics.part_bytes.clone());
         registry.register("manifests_read", "Manifests of tables that were read", metrics.manifests_read.clone());
         registry.register("manifest_failures", "Manifests of tables that could not be read", metrics.manifest_failures.clone());
         metrics.index.register(registry, sizes.indexes);

@@ -213,6 +213,7 @@ impl Catalog {
     pub fn cache_part(&self, object: &DataObject, extent: &Extent, stored: &[u8]) {
         if extent.check(stored).is_ok() {
             self.parts.insert((object.id, extent.offset), Bytes::copy_from_slice(stored));
+            self.metrics.part_bytes.set(self.parts.weight() as i64);
         }
     }
 

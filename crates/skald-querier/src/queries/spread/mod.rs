@@ -89,7 +89,7 @@ impl Spread<'_> {
 
     /// Splits `units` into local ones and each peer's shares.
     fn share_out(&self, units: Vec<Unit>, peers: &[Peer]) -> (Vec<Unit>, Vec<Vec<Share>>) {
-        let least = self.querier.config().querier.fragment_min_size.0;
+        let (least, needs) = (self.querier.config().querier.fragment_min_size.0, self.counting.leaf().needs());
         let (mut own, mut by_object) = (Vec::new(), BTreeMap::<u64, Share>::new());
         for unit in units {
             let Unit::Block { block, .. } = &unit else {
@@ -100,7 +100,7 @@ impl Spread<'_> {
         }
         let mut shares = vec![Vec::new(); peers.len()];
         for (object, units) in by_object.into_values() {
-            let pays = units.iter().map(Unit::raw_bytes).sum::<u64>() >= least && !object.is_queued();
+            let pays = units.iter().map(|unit| unit.weight(needs)).sum::<u64>() >= least && !object.is_queued();
             let seed = xxh3_64(object.path.as_bytes());
             match (0..peers.len()).max_by_key(|at| xxh3_64_with_seed(peers[*at].name.as_bytes(), seed)) {
                 Some(at) if pays && peers[at].counter.is_some() => shares[at].push((object, units)),

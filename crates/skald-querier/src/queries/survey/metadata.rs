@@ -6,6 +6,7 @@ use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use crate::sources::tables::label_bytes;
+use rustc_hash::FxHashSet;
 use skald_logql::exec::Selector;
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -39,9 +40,9 @@ impl Querier {
         selector: &Selector,
         range: TimeRange,
     ) -> Result<(BTreeSet<String>, Vec<String>), QueryError> {
-        let new = || Texts { of: None, found: BTreeSet::new(), bytes: 0 };
+        let new = || Texts { of: None, found: FxHashSet::default(), bytes: 0 };
         let (names, warnings) = self.list(caller, std::slice::from_ref(selector), range, new, |names: &Texts| names.found.len()).await?;
-        Ok((names.found, warnings))
+        Ok((names.into_sorted(caller).await?, warnings))
     }
 
     /// The sorted values of label `name` in streams that match `selector` and have entries in `range`.
@@ -55,9 +56,9 @@ impl Querier {
         name: &str,
         range: TimeRange,
     ) -> Result<(BTreeSet<String>, Vec<String>), QueryError> {
-        let new = || Texts { of: Some(name.to_owned()), found: BTreeSet::new(), bytes: 0 };
+        let new = || Texts { of: Some(name.to_owned()), found: FxHashSet::default(), bytes: 0 };
         let (values, warnings) = self.list(caller, std::slice::from_ref(selector), range, new, |values: &Texts| values.found.len()).await?;
-        Ok((values.found, warnings))
+        Ok((values.into_sorted(caller).await?, warnings))
     }
 
     /// The label names and values of streams that match `selector` and have entries in `range`.
@@ -145,7 +146,7 @@ struct Series {
 
 impl Made for Series {
     fn add(&mut self, stream: &Stream<'_>) {
-        let labels = stream.view.series_labels(stream.labels);
+        let labels = stream.view.series_labels(stream.labels).into_owned();
         // In the set, and as text in the answer.
         let bytes = label_bytes(&labels) as usize + labels.text_len() + TEXT_BYTES;
         if self.found.insert(labels) {
@@ -161,11 +162,15 @@ impl Made for Series {
 /// Label names, or the values of one label.
 struct Texts {
     of: Option<String>,
-    found: BTreeSet<String>,
+    found: FxHashSet<String>,
     bytes: usize,
 }
 
 impl Texts {
+    async fn into_sorted(self, caller: &Caller) -> Result<BTreeSet<String>, QueryError> {
+        caller.work().steps(self.found.len(), move || Ok(self.found.into_iter().collect())).await
+    }
+
     fn insert(&mut self, text: &str) {
         if !self.found.contains(text) {
             self.bytes += 2 * text.len() + TEXT_BYTES;

@@ -143,12 +143,12 @@ impl Querier {
         }
         let by_tenant: Vec<(TenantId, Arc<[View]>)> = by_tenant.into_iter().map(|(tenant, views)| (tenant, views.into())).collect();
         let reader = self.reader(caller);
-        let in_force = self.deletes().in_force().await?;
-        in_force.check(caller.tenants(), range)?;
-        let mut avoid = HashSet::new();
+        let (mut avoid, mut is_first) = (HashSet::new(), true);
         let mut misses = Some(reader.catalog.misses());
         // Restart whenever an index fails, because its partial results cannot be separated from the rest.
         'anew: loop {
+            let in_force = self.deletes().in_force().await?;
+            in_force.check(caller.tenants(), range)?;
             let mut asking = Asking::new(&reader, range, new());
             for (tenant, views) in &by_tenant {
                 asking.deleted = Deleted::new(in_force.of(tenant), range);
@@ -156,6 +156,10 @@ impl Querier {
                     avoid.insert(index);
                     continue 'anew;
                 }
+            }
+            // The ingesters may have reported a delete that was accepted before this query began.
+            if std::mem::take(&mut is_first) && self.deletes().is_outdated(&in_force) {
+                continue;
             }
             let Asking { survey, held, mut warnings, mut stats, .. } = asking;
             // An object that was gone may have been merged or uploaded: look for it once more.
