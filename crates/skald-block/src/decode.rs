@@ -1,5 +1,5 @@
 use crate::directory::{BlockEntry, ColumnEntry, FrameEntry};
-use crate::extent::{Extent, Unpacker};
+use crate::extent::{Extent, PartBytes, Unpacker};
 use crate::packed::unpack;
 use crate::{Codec, ColumnarFrame, FormatError, column};
 use skald_model::{Column, Rows};
@@ -27,7 +27,7 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn timestamps(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<i64>, FormatError> {
+    pub fn timestamps<'a>(&mut self, block: &BlockEntry, stored: impl Into<PartBytes<'a>>) -> Result<Vec<i64>, FormatError> {
         let extent = &block.timestamps;
         let raw = extent.open(stored, &mut self.unpacker)?;
         let mut reader = extent.reader(&raw);
@@ -51,7 +51,7 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn line_ends(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<u32>, FormatError> {
+    pub fn line_ends<'a>(&mut self, block: &BlockEntry, stored: impl Into<PartBytes<'a>>) -> Result<Vec<u32>, FormatError> {
         let extent = &block.line_lengths;
         let raw = extent.open(stored, &mut self.unpacker)?;
         let mut reader = extent.reader(&raw);
@@ -82,17 +82,21 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn columnar<'a>(&'a mut self, frame: &FrameEntry, stored: &'a [u8]) -> Result<ColumnarFrame<'a>, FormatError> {
-        ColumnarFrame::open(frame, stored, &mut self.unpacker)
+    pub fn columnar<'a, 'b: 'a>(
+        &'a mut self,
+        frame: &FrameEntry,
+        stored: impl Into<PartBytes<'b>>,
+    ) -> Result<ColumnarFrame<'a>, FormatError> {
+        ColumnarFrame::open(frame, stored.into(), &mut self.unpacker)
     }
 
     /// Decodes at least the first `len` bytes of a frame's lines. Cheaper than [`Decoder::frame`] for a short prefix.
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn frame_start(&mut self, frame: &FrameEntry, stored: &[u8], len: usize) -> Result<Vec<u8>, FormatError> {
+    pub fn frame_start<'a>(&mut self, frame: &FrameEntry, stored: impl Into<PartBytes<'a>>, len: usize) -> Result<Vec<u8>, FormatError> {
         if frame.extent.codec == Codec::Columnar {
-            return Ok(self.columnar(frame, stored)?.all_lines()?.bytes);
+            return Ok(ColumnarFrame::open(frame, stored.into(), &mut self.unpacker)?.all_lines()?.bytes);
         }
         Ok(frame.extent.open_start(stored, len, &mut self.unpacker)?.into_owned())
     }
@@ -101,13 +105,18 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn column(&mut self, block: &BlockEntry, column: &ColumnEntry, stored: &[u8]) -> Result<Column, FormatError> {
+    pub fn column<'a>(
+        &mut self,
+        block: &BlockEntry,
+        column: &ColumnEntry,
+        stored: impl Into<PartBytes<'a>>,
+    ) -> Result<Column, FormatError> {
         let raw = column.extent.open(stored, &mut self.unpacker)?;
         column::decode(column.extent.reader(&raw), block.rows as usize, column.name.clone(), column.derived)
     }
 
     /// False if no row of a metadata column has this value. Much cheaper than decoding. Returns true for a corrupt column.
-    pub fn may_hold(&mut self, column: &ColumnEntry, stored: &[u8], value: &[u8]) -> bool {
+    pub fn may_hold<'a>(&mut self, column: &ColumnEntry, stored: impl Into<PartBytes<'a>>, value: &[u8]) -> bool {
         column.extent.open(stored, &mut self.unpacker).map_or(true, |raw| column::may_hold(&raw, value))
     }
 

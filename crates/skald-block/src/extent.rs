@@ -64,6 +64,20 @@ pub struct Extent {
     pub crc: u32,
 }
 
+/// The stored bytes of a part. Those converted from a slice are verified before they are decoded.
+#[derive(Debug, Clone, Copy)]
+pub struct PartBytes<'a> {
+    pub bytes: &'a [u8],
+    /// Whether these very bytes have passed [`Extent::check`] before.
+    pub is_verified: bool,
+}
+
+impl<'a, T: AsRef<[u8]> + ?Sized> From<&'a T> for PartBytes<'a> {
+    fn from(bytes: &'a T) -> Self {
+        PartBytes { bytes: bytes.as_ref(), is_verified: false }
+    }
+}
+
 impl Extent {
     /// The bytes of the object to read.
     pub fn range(&self) -> Range<u64> {
@@ -83,9 +97,14 @@ impl Extent {
         if computed != crc { Err(FormatError::Checksum { part, offset, stored: crc, computed }) } else { Ok(()) }
     }
 
+    /// Checks `stored`, unless that was done before.
+    pub(crate) fn verified<'a>(&self, stored: PartBytes<'a>) -> Result<&'a [u8], FormatError> {
+        if stored.is_verified { Ok(stored.bytes) } else { self.check(stored.bytes).map(|()| stored.bytes) }
+    }
+
     /// Checks and decompresses.
-    pub(crate) fn open<'a>(&self, stored: &'a [u8], unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
-        self.check(stored)?;
+    pub(crate) fn open<'a>(&self, stored: impl Into<PartBytes<'a>>, unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
+        let stored = self.verified(stored.into())?;
         let raw = match self.codec {
             Codec::Stored => return Ok(Cow::Borrowed(stored)),
             Codec::Zstd => unpacker.decompress(stored, self.raw_len as usize),
@@ -96,14 +115,21 @@ impl Extent {
     }
 
     /// Verifies the part and decompresses at least its first `len` bytes.
-    pub(crate) fn open_start<'a>(&self, stored: &'a [u8], len: usize, unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
+    pub(crate) fn open_start<'a>(
+        &self,
+        stored: impl Into<PartBytes<'a>>,
+        len: usize,
+        unpacker: &mut Unpacker,
+    ) -> Result<Cow<'a, [u8]>, FormatError> {
         let raw_len = self.raw_len as usize;
         // Decompressing a small remainder is cheaper than streaming, which needs a window as large as the part.
         if self.codec != Codec::Zstd || len > raw_len - raw_len / 8 || raw_len > WINDOW_MAX {
             return self.open(stored, unpacker);
         }
-        self.check(stored)?;
-        unpacker.decompress_start(stored, len).map(Cow::Owned).ok_or_else(|| self.malformed("it does not decompress"))
+        unpacker
+            .decompress_start(self.verified(stored.into())?, len)
+            .map(Cow::Owned)
+            .ok_or_else(|| self.malformed("it does not decompress"))
     }
 
     pub(crate) fn malformed(&self, what: &'static str) -> FormatError {

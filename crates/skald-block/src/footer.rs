@@ -106,6 +106,23 @@ impl Footer {
         })
     }
 
+    /// The blocks with rows of any of `streams`, which must be ascending. Each comes with the places in `streams` of those that it has.
+    pub fn blocks_with(&self, streams: &[u32]) -> impl Iterator<Item = (&BlockEntry, Range<usize>)> {
+        let (mut block, mut at) = (0, 0);
+        std::iter::from_fn(move || {
+            loop {
+                let (first, last) = *self.stream_spans.get(block)?;
+                at += streams[at..].iter().take_while(|stream| **stream < first).count();
+                let next = *streams.get(at)?;
+                if next <= last {
+                    block += 1;
+                    return Some((&self.blocks[block - 1], at..at + streams[at..].iter().take_while(|stream| **stream <= last).count()));
+                }
+                block += self.stream_spans[block..].partition_point(|(_, last)| *last < next);
+            }
+        })
+    }
+
     /// Looks up a run. May panic if the reference is from another object.
     pub fn run(&self, at: RunRef) -> &Run {
         &self.blocks[at.block as usize].runs[at.run as usize]

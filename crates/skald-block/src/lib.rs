@@ -47,7 +47,7 @@ pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher};
 pub use directory::{BlockEntry, ColumnEntry, DERIVED_VALUE_BYTES, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};
 pub use error::{EncodeError, FormatError, Part};
-pub use extent::{Codec, Extent};
+pub use extent::{Codec, Extent, PartBytes};
 pub use filter::{BlockSet, FilterBuilder, FilterIndex, FilterPage, FilterQuery};
 pub use footer::{Footer, RunRef};
 pub use info::{ObjectInfo, ObjectSummary};

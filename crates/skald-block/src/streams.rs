@@ -206,6 +206,16 @@ impl StreamTable {
         })
     }
 
+    /// A stream's value of a label, or the empty text. Panics when there is no such stream.
+    pub fn value(&self, stream: u32, name: &str) -> &str {
+        self.pairs(stream).find(|(own, _)| *own == name).map_or("", |(_, value)| value)
+    }
+
+    /// Whether any stream has this label.
+    pub fn has_name(&self, name: &str) -> bool {
+        !self.pairs_of(name).is_empty()
+    }
+
     /// Labels of a stream. Panics when there is no such stream.
     pub fn labels(&self, stream: u32) -> Labels {
         if let Some(labels) = self.ready.get(stream as usize) {

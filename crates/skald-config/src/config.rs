@@ -289,7 +289,7 @@ settings! {
         /// Cache for index files and object footers, half for each. Default: a twentieth of `memory_limit`, at most 1GB. Larger means fewer
         /// reads from the store.
         pub footer_cache_size: ByteSize,
-        /// Cache for filter pages. A quarter of it holds recently read parts of blocks.
+        /// Cache for filter pages. A quarter of it holds recently read parts of blocks, and a sixteenth the duplicates found among objects.
         /// Default: a twentieth of `memory_limit`, at most 2GB. Larger speeds up searches for rare strings over
         /// more data.
         pub filter_cache_size: ByteSize,
@@ -363,6 +363,18 @@ pub enum LogFormat {
 plain! {
     LogLevel => "trace, debug, info, warn or error",
     LogFormat => "logfmt or json",
+}
+
+impl QuerierConfig {
+    /// The share of `filter_cache_size` for parts of blocks.
+    pub fn part_cache_bytes(&self) -> u64 {
+        self.filter_cache_size.0 / 4
+    }
+
+    /// The share of `filter_cache_size` for the duplicates found among objects.
+    pub fn overlap_cache_bytes(&self) -> u64 {
+        self.filter_cache_size.0 / 16
+    }
 }
 
 impl Config {

@@ -113,8 +113,9 @@ impl Site {
         let querier = &self.config.querier;
         // Indexed tables need few footers, so the two share this budget.
         let half = querier.footer_cache_size.0 / 2;
-        let parts = querier.filter_cache_size.0 / 4;
-        let sizes = CacheSizes { footers: half, pages: querier.filter_cache_size.0 - parts, parts, indexes: half };
+        let parts = querier.part_cache_bytes();
+        let pages = querier.filter_cache_size.0 - parts - querier.overlap_cache_bytes();
+        let sizes = CacheSizes { footers: half, pages, parts, indexes: half };
         (sizes, self.metrics.register(|registry| skald_store::Metrics::register(registry, sizes)))
     }
 

@@ -23,6 +23,7 @@ pub struct Metrics {
     pub(crate) tail_active: Gauge,
     pub(crate) tail_bytes: Counter,
     pub(crate) tail_dropped: Counter,
+    pub(crate) overlap_cache_bytes: Gauge,
     pub(crate) result_cache_bytes: Gauge,
     pub(crate) result_cache_limit: Gauge,
     pub(crate) result_cache_hits: Counter,
@@ -71,6 +72,7 @@ impl Metrics {
             tail_active: Gauge::default(),
             tail_bytes: Counter::default(),
             tail_dropped: Counter::default(),
+            overlap_cache_bytes: Gauge::default(),
             result_cache_bytes: Gauge::default(),
             result_cache_limit: Gauge::default(),
             result_cache_hits: Counter::default(),
@@ -105,6 +107,7 @@ impl Metrics {
         registry.register("tail_active", "Live tails", metrics.tail_active.clone());
         registry.register("tail_bytes", "Bytes sent to live tails", metrics.tail_bytes.clone());
         registry.register("tail_dropped_entries", "Entries that live tails were told they did not get", metrics.tail_dropped.clone());
+        registry.register("overlap_cache_bytes", "Bytes in the cache of duplicates among stored rows", metrics.overlap_cache_bytes.clone());
         registry.register("result_cache_bytes", "Bytes of states of objects in the cache", metrics.result_cache_bytes.clone());
         registry.register("result_cache_bytes_limit", "Bytes of states that the cache may hold", metrics.result_cache_limit.clone());
         registry.register("result_cache_hits", "Objects whose state was found in the cache", metrics.result_cache_hits.clone());

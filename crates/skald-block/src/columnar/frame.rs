@@ -6,7 +6,7 @@ use super::shape::{Shapes, Span};
 use super::{COLUMNS_MAX, END, WORDS_MAX, unpacked_max};
 use crate::extent::Unpacker;
 use crate::wire::Reader;
-use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry};
+use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry, PartBytes};
 use std::rc::Rc;
 
 /// The lines of a columnar frame. Row numbers are relative to the frame.
@@ -40,9 +40,9 @@ enum Words<'a> {
 }
 
 impl<'a> ColumnarFrame<'a> {
-    pub(crate) fn open(frame: &FrameEntry, stored: &'a [u8], unpacker: &'a mut Unpacker) -> Result<Self, FormatError> {
+    pub(crate) fn open(frame: &FrameEntry, stored: PartBytes<'a>, unpacker: &'a mut Unpacker) -> Result<Self, FormatError> {
         let extent = frame.extent;
-        extent.check(stored)?;
+        let stored = extent.verified(stored)?;
         if extent.raw_len as usize > BLOCK_LINE_BYTES {
             return Err(extent.malformed("it has too many bytes for columns"));
         }

@@ -37,7 +37,7 @@ impl ColumnarWriter {
         let extent = Extent { part, offset, stored_len, raw_len, codec, crc };
         let frame = FrameEntry { first_row: 0, rows: ends.len() as u32, line_start: 0, extent };
         // This becomes the only copy of the lines, so it is read back first.
-        let read = ColumnarFrame::open(&frame, &bytes, &mut self.unpacker).and_then(|mut frame| frame.all_lines());
+        let read = ColumnarFrame::open(&frame, (&bytes).into(), &mut self.unpacker).and_then(|mut frame| frame.all_lines());
         let is_same = read.is_ok_and(|text| text.bytes == lines && text.ends == ends);
         debug_assert!(is_same, "lines come back from their columns");
         is_same.then(|| {

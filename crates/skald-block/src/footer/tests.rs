@@ -46,6 +46,17 @@ fn open_streams(footer: &Footer, object: &[u8]) -> Result<StreamTable, FormatErr
 }
 
 #[test]
+fn the_blocks_of_several_streams_are_those_of_each() {
+    let footer = parse(&object()).expect("intact");
+    for set in 0..8 {
+        let streams: Vec<u32> = (0..3).filter(|stream| set >> stream & 1 == 1).collect();
+        let of_each = streams.iter().flat_map(|stream| footer.runs_of(*stream).map(|(at, _)| (at.block, *stream)));
+        let found = footer.blocks_with(&streams).flat_map(|(block, places)| streams[places].iter().map(|stream| (block.number, *stream)));
+        assert_eq!(found.collect::<Vec<_>>(), of_each.collect::<Vec<_>>());
+    }
+}
+
+#[test]
 fn sections_may_stand_uncompressed() {
     let same = with_section(&object(), Section::Info, |_| {});
     assert_eq!(verify_object(&same.into()), []);

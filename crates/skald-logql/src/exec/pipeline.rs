@@ -290,6 +290,17 @@ impl Pipeline {
         self.parts.stream_tests.iter().all(|test| test.can_match(&self.parts.steps, labels))
     }
 
+    /// False if [`Pipeline::stream_can_match`] passes every stream whose labels are among those that `may_have` names.
+    pub fn tests_streams(&self, may_have: impl Fn(&str) -> bool) -> bool {
+        let mut is_tested = false;
+        for test in &self.parts.stream_tests {
+            if let Step::Filter(condition) = &self.parts.steps[test.step] {
+                condition.each_name(&mut |name| is_tested |= may_have(name));
+            }
+        }
+        is_tested
+    }
+
     /// The allowed values per label. A stream that has the label can match only with one of these values.
     pub fn label_values(&self) -> impl Iterator<Item = (&str, Vec<String>)> {
         self.parts.stream_tests.iter().filter_map(|test| test.values(&self.parts.steps))

@@ -1,8 +1,10 @@
 //! Reads columnar lines, decoding only as much as the query needs.
 
+use super::Reading;
 use super::block::{DecodedBlock, FrameLines, Share};
 use super::state::State;
-use super::{Reading, filter};
+use crate::sources::filters::query_for;
+use crate::sources::unit::have_label;
 use skald_block::{ColumnarFrame, FieldChoice, FormatError, FrameEntry, Syntax, Text};
 use skald_logql::exec::{FieldParser, FieldUse, Probe, Reduction};
 
@@ -27,7 +29,7 @@ pub(super) fn read(
     if let Some(projection) = reduced {
         return Ok(FrameLines::Reduced(projection));
     }
-    let query = |probe: &Probe| filter::query_for(&block.block, &block.runs, probe);
+    let query = |probe: &Probe| query_for(probe, block.block.entry(), &|name| have_label(&block.runs, name));
     if let Some(candidates) = stored.candidates(&query(&reading.probe))? {
         for share in &mut *shares {
             let candidates = &candidates[share.in_frame(frame)];

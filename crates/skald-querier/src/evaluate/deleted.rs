@@ -1,12 +1,12 @@
 //! Masks rows that tenants have deleted but the compactor has not yet removed from the store.
 
-use super::Outcome;
-use super::filter::skip_blocks;
 use crate::request::error::QueryError;
 use crate::sources::fetch::{self, BlockRef, Fetch, FramesOf};
+use crate::sources::filters::Questions;
 use crate::sources::reader::Reader;
+use crate::sources::tables::OPEN_MAX;
 use crate::sources::tenants::TENANT_LABEL;
-use crate::sources::unit::{Unit, UnitRun};
+use crate::sources::unit::{UnitRun, have_label};
 use crate::sources::{Place, Sources, StreamSources};
 use futures::{StreamExt, TryStreamExt};
 use rustc_hash::FxHashMap;
@@ -15,6 +15,7 @@ use skald_deletes::{Deletion, InForce};
 use skald_logql::exec::{Batch, LineNeed, Needs, Scratch};
 use skald_model::{Labels, Rows, TenantId, TimeRange, Timestamp};
 use skald_runtime::chain;
+use skald_store::OpenObject;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ const READS_AT_ONCE: usize = 4;
 
 /// The index of a stream, and of a run within it.
 type RunPlace = (usize, usize);
+/// Runs by block.
+type Blocks = BTreeMap<u32, Vec<UnitRun>>;
 /// The deleted rows of a run, or the read error.
 type Gone = Result<Vec<u32>, String>;
 
@@ -113,7 +116,7 @@ async fn search(
     deletion: &Arc<Deletion>,
     runs: Vec<RunPlace>,
 ) -> Result<Vec<(RunPlace, Gone)>, QueryError> {
-    let (mut in_memory, mut places, mut blocks) = (Vec::new(), FxHashMap::default(), BTreeMap::<(usize, u32), Vec<UnitRun>>::new());
+    let (mut in_memory, mut places, mut blocks) = (Vec::new(), FxHashMap::default(), BTreeMap::<usize, Blocks>::new());
     for (stream, number) in runs {
         let (labels, source) = (&sources.streams[stream].labels, &sources.streams[stream].runs[number]);
         match &source.place {
@@ -121,7 +124,7 @@ async fn search(
             Place::Block { object, block, run } => {
                 places.insert((sources.objects[*object].object.id(), *block, run.stream), (stream, number));
                 let run = UnitRun { labels: labels.clone(), run: *run, order: source.order, keep: None };
-                blocks.entry((*object, *block)).or_default().push(run);
+                blocks.entry(*object).or_default().entry(*block).or_default().push(run);
             }
         }
     }
@@ -133,21 +136,36 @@ async fn search(
         Ok(in_memory.into_iter().map(gone).collect::<Vec<_>>())
     };
     let mut found: Vec<(RunPlace, Gone)> = reader.work.on_pool(look).await?;
-    let unit = |((object, number), runs): ((usize, u32), Vec<UnitRun>)| Unit::Block {
-        block: BlockRef { open: sources.objects[object].clone(), number },
-        runs,
-    };
-    let units = blocks.into_iter().map(unit).collect();
-    let units = skip_blocks(reader, units, deletion.probe(), None, &mut Outcome::default()).await?;
-    let reads: Vec<_> = units.into_iter().map(|unit| search_block(reader.clone(), deletion.clone(), unit)).collect();
+    let passing: Vec<_> = blocks.into_iter().map(|(object, blocks)| passing(reader, &sources.objects[object], deletion, blocks)).collect();
+    let passing: Vec<_> = futures::stream::iter(passing).buffered(OPEN_MAX).try_collect().await?;
+    let reads: Vec<_> =
+        passing.into_iter().flatten().map(|(block, runs)| search_block(reader.clone(), deletion.clone(), block, runs)).collect();
     let of_blocks: Vec<_> = futures::stream::iter(reads).buffered(READS_AT_ONCE).try_collect().await?;
     found.extend(of_blocks.into_iter().flatten().map(|(run, gone)| (places[&run], gone)));
     Ok(found)
 }
 
+/// Those of an object's `blocks` that may have deleted rows, going by its filters.
+async fn passing(
+    reader: &Reader,
+    open: &Arc<OpenObject>,
+    deletion: &Deletion,
+    blocks: Blocks,
+) -> Result<Vec<(BlockRef, Vec<UnitRun>)>, QueryError> {
+    let asked = blocks.iter().map(|(number, runs)| (&open.footer.blocks[*number as usize], |name: &str| have_label(runs, name)));
+    let questions = Questions::new(deletion.probe(), asked);
+    let passing = questions.passing(reader, open).await?;
+    let blocks = blocks.into_iter().filter(|(number, _)| passing[*number as usize]);
+    Ok(blocks.map(|(number, runs)| (BlockRef { open: open.clone(), number }, runs)).collect())
+}
+
 /// Finds the deleted rows of a block's runs, keyed by object, block and stream.
-async fn search_block(reader: Reader, deletion: Arc<Deletion>, unit: Unit) -> Result<Vec<((u64, u32, u32), Gone)>, QueryError> {
-    let Unit::Block { block, runs } = unit else { return Ok(Vec::new()) };
+async fn search_block(
+    reader: Reader,
+    deletion: Arc<Deletion>,
+    block: BlockRef,
+    runs: Vec<UnitRun>,
+) -> Result<Vec<((u64, u32, u32), Gone)>, QueryError> {
     let name = |run: &UnitRun| (block.open.object.id(), block.number, run.run.stream);
     let all_missing = |error: &skald_store::ReadError| {
         let why = format!("entries are missing from this answer: {}", chain(error));

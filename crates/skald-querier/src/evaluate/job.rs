@@ -160,6 +160,16 @@ impl<E: Evaluation> Shared<E> {
         Ok(held.resize(left)?)
     }
 
+    /// Whether all these units are false positives of the filters, as most are in a search for an id.
+    pub(super) fn has_nothing_to_decode(&self, fetched: &[(Unit, Option<RawBlock>)]) -> bool {
+        fetched.iter().all(|fetched| match fetched {
+            // Finishing a part merges its states.
+            (unit, _) if self.evaluation.part(unit).is_some() => false,
+            (Unit::Block { block, runs }, Some(raw)) => filter::lacks_metadata_at_a_glance(block, runs, raw, &self.how.probe),
+            _ => false,
+        })
+    }
+
     /// Evaluates fetched units. In lazy mode, returns the blocks whose frames still have to be read.
     pub(super) fn evaluate(&self, fetched: Vec<(Unit, Option<RawBlock>)>) -> Result<Vec<LazyBlock>, QueryError> {
         let (mut stats, mut lazy) = (QueryStats::default(), Vec::new());

@@ -39,14 +39,15 @@ impl Reader {
         reading: Reading,
         new_state: impl Fn() -> S + Send + Sync + 'static,
     ) -> Result<(Vec<S>, Outcome), QueryError> {
-        let (units, outcome) = self.skip(units, &reading).await?;
+        let (units, outcome) = self.skip(units, &reading);
         self.read(units, reading, Arc::new(Together(new_state)), outcome).await
     }
 
     /// The units that may have a match.
-    pub(crate) async fn skip(&self, units: Vec<Unit>, reading: &Reading) -> Result<(Vec<Unit>, Outcome), QueryError> {
+    pub(crate) fn skip(&self, mut units: Vec<Unit>, reading: &Reading) -> (Vec<Unit>, Outcome) {
         let (mut outcome, _timer) = (Outcome::default(), self.work.time(Step::Filters));
-        Ok((filter::skip_blocks(self, units, &reading.probe, reading.reduction.fields(), &mut outcome).await?, outcome))
+        filter::skip_by_bounds(&mut units, reading.reduction.fields(), &mut outcome.stats);
+        (units, outcome)
     }
 
     /// Like [`Reader::evaluate`], but skips no units. Returns the states that belong to no part, and adds to `outcome`.
@@ -86,8 +87,8 @@ impl Reader {
         let wanted: Vec<Unit> = job.into_iter().filter(is_wanted).collect();
         let fetching = futures::stream::iter(wanted).map(|unit| self.fetch(unit, &shared)).buffered(FETCHES_MAX);
         let fetched: Vec<(Unit, Option<RawBlock>)> = fetching.try_collect().await?;
-        let on_pool = shared.clone();
-        let lazy = self.work.on_pool(move || on_pool.evaluate(fetched)).await?;
+        let (steps, on_pool) = (if shared.has_nothing_to_decode(&fetched) { fetched.len() } else { usize::MAX }, shared.clone());
+        let lazy = self.work.steps(steps, move || on_pool.evaluate(fetched)).await?;
         for block in lazy {
             self.read_frames(block, &shared).await?;
         }

@@ -104,7 +104,7 @@ impl Querier {
         };
         let (sources, in_force) = self.raw_sources(caller, plan.clone(), plan.range()).await?;
         let (guess, sources) = cut(sources, first::cut_loosely).await?;
-        let (last, sources) = cut(self.mask(caller, plan.as_ref(), plan.range(), (sources, in_force)).await?, first::cut).await?;
+        let (last, sources) = cut(self.mask(caller, plan.range(), (sources, in_force)).await?, first::cut).await?;
         let is_within = |guess| last.is_some_and(|last| if plan.direction() == Direction::Forward { last <= guess } else { last >= guess });
         Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))
     }

@@ -1,6 +1,6 @@
 //! The querier: takes a checked request, gathers sources, evaluates, merges.
 
-use crate::evaluate::{Laziness, Reading, deleted};
+use crate::evaluate::deleted;
 use crate::metrics::Metrics;
 use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
@@ -17,7 +17,7 @@ use crate::sources::Sources;
 use crate::sources::cache::ResultCache;
 use crate::sources::copies;
 use crate::sources::gather;
-use crate::sources::overlap::Overlaps;
+use crate::sources::overlap::{self, KnownOverlaps};
 use crate::sources::reader::Reader;
 use crate::sources::wanted::Wanted;
 use skald_config::{Config, TenantLimits};
@@ -71,6 +71,7 @@ struct Inner {
     fragment_places: Semaphore,
     tails: Tails,
     cache: Arc<ResultCache>,
+    overlaps: Arc<KnownOverlaps>,
     metrics: Metrics,
 }
 
@@ -97,6 +98,7 @@ impl Querier {
             fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.querier.result_cache_size.0, metrics.clone())),
+            overlaps: Arc::new(KnownOverlaps::new(of_querier.overlap_cache_bytes(), metrics.overlap_cache_bytes.clone())),
             config,
             metrics,
         };
@@ -148,7 +150,7 @@ impl Querier {
     /// A reader that uses the caller's budget.
     pub(crate) fn reader(&self, caller: &Caller) -> Reader {
         let work = caller.work().clone();
-        Reader { catalog: self.inner.catalog.clone(), pool: work.pool().clone(), work }
+        Reader { catalog: self.inner.catalog.clone(), overlaps: self.inner.overlaps.clone(), pool: work.pool().clone(), work }
     }
 
     pub(crate) fn ingester(&self) -> &dyn Ingester {
@@ -220,8 +222,8 @@ impl Querier {
 
     /// Gathers a query's sources, with duplicate and deleted entries masked.
     pub(crate) async fn sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<Sources, QueryError> {
-        let sources = self.raw_sources(caller, wanted.clone(), range).await?;
-        self.mask(caller, wanted.as_ref(), range, sources).await
+        let sources = self.raw_sources(caller, wanted, range).await?;
+        self.mask(caller, range, sources).await
     }
 
     /// The first half of [`Querier::sources`]: it reads no blocks, so rows may be deleted or come twice.
@@ -248,24 +250,13 @@ impl Querier {
             profiler.found(&sources.profile());
         }
         checks::bytes(caller.limits(), || sources.line_bytes(range))?;
-        Ok((sources, in_force))
+        Ok((sources.drop_ruled_out(caller.work()).await?, in_force))
     }
 
     /// The second half: masks duplicates and deleted rows.
-    pub(crate) async fn mask(
-        &self,
-        caller: &Caller,
-        wanted: &dyn Wanted,
-        range: TimeRange,
-        (sources, in_force): RawSources,
-    ) -> Result<Sources, QueryError> {
+    pub(crate) async fn mask(&self, caller: &Caller, range: TimeRange, (sources, in_force): RawSources) -> Result<Sources, QueryError> {
         let (reader, _timer) = (self.reader(caller), caller.work().time(Step::Overlap));
-        let mut overlaps = Overlaps::find(&reader, sources).await?;
-        let blocks = overlaps.blocks();
-        if !blocks.is_empty() {
-            overlaps.narrow_to(&reader.skip(blocks, &Reading::of(wanted.pipeline(), Laziness::Whole)).await?.0);
-        }
-        let sources = overlaps.drop_duplicates(&reader).await?;
+        let sources = overlap::drop_duplicates(&reader, sources).await?;
         deleted::leave_out(&reader, caller.tenants(), range, &in_force, sources).await
     }
 }

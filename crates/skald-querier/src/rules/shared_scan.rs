@@ -5,8 +5,9 @@ use crate::evaluate::state::State;
 use crate::evaluate::{Laziness, Reading};
 use crate::sources::StreamSources;
 use crate::sources::unit::units;
+use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
-use skald_logql::exec::{Batch, Columns, EvalError, LeafState, Needs, Probe, RangeLeaf, Reduction, Selection, Stats};
+use skald_logql::exec::{Batch, Columns, EvalError, LeafState, Needs, Pipeline, Probe, RangeLeaf, Reduction, Selection, Selector, Stats};
 use skald_logql::plan::{LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
 use std::collections::BTreeMap;
@@ -47,9 +48,10 @@ impl Querier {
     async fn scan(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Members>, QueryError> {
         let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
         work.record().asked("metric", &selector, (range.start, range.end), None);
-        let mut sources = self.sources(caller, streams_of(caller, &selector).await?, range).await?;
-        let (units, sources) = work.steps(StreamSources::steps(&sources.streams), move || Ok((units(&mut sources), sources))).await?;
         let (reading, empty) = (reading(&leaves), Members::of(&leaves));
+        let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone() };
+        let mut sources = self.sources(caller, Arc::new(wanted), range).await?;
+        let (units, sources) = work.steps(StreamSources::steps(&sources.streams), move || Ok((units(&mut sources), sources))).await?;
         let (states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
         let (warnings, stats) = outcome.joined(sources);
         work.record().answered(&stats, warnings.len());
@@ -57,6 +59,26 @@ impl Querier {
             return Ok(None);
         }
         work.on_pool(move || Ok(Some(states.into_iter().reduce(Members::merged).unwrap_or(empty)))).await
+    }
+}
+
+/// The blocks that any leaf of a scan wants.
+struct Scanned {
+    streams: Arc<LogPlan>,
+    probe: Probe,
+}
+
+impl Wanted for Scanned {
+    fn selector(&self) -> &Selector {
+        self.streams.selector()
+    }
+
+    fn pipeline(&self) -> &Pipeline {
+        self.streams.pipeline()
+    }
+
+    fn probe(&self) -> &Probe {
+        &self.probe
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::request::budget::{BudgetError, Held};
 use crate::request::work::Work;
 use bytes::Bytes;
-use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, Part};
+use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, Part, PartBytes};
 use skald_logql::exec::{LineNeed, Needs};
 use skald_model::{Column, Rows};
 use skald_store::{Catalog, OpenObject, ReadError};
@@ -19,6 +19,8 @@ const CACHED_PER_QUERY: u64 = 8 << 20;
 pub(crate) struct RawBlock {
     parts: Vec<(u64, Bytes)>,
     pub(crate) bytes: u64,
+    /// Whether the parts are from the cache, which takes only intact ones.
+    is_verified: bool,
     _held: Held,
 }
 
@@ -95,7 +97,7 @@ impl Fetch {
     pub(crate) async fn read(self, catalog: &Catalog, open: &OpenObject) -> Result<RawBlock, ReadError> {
         let Fetch { extents, ranges, bytes, read_before, held } = self;
         if let Some(parts) = extents.iter().map(|extent| Some((extent.offset, catalog.cached_part(&open.object, extent)?))).collect() {
-            return Ok(RawBlock { parts, bytes, _held: held });
+            return Ok(RawBlock { parts, bytes, is_verified: true, _held: held });
         }
         let starts: Vec<u64> = ranges.iter().map(|range| range.start).collect();
         let at = |read: &[Bytes]| starts.iter().copied().zip(read.iter().cloned()).collect::<Vec<_>>();
@@ -108,7 +110,7 @@ impl Fetch {
         if read_before < CACHED_PER_QUERY {
             extents.iter().for_each(|extent| catalog.cache_part(&open.object, extent, part(&parts, extent)));
         }
-        Ok(RawBlock { parts, bytes, _held: held })
+        Ok(RawBlock { parts, bytes, is_verified: false, _held: held })
     }
 }
 
@@ -125,8 +127,9 @@ fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
 }
 
 impl RawBlock {
-    pub(crate) fn part(&self, extent: &Extent) -> &[u8] {
-        part(&self.parts, extent)
+    pub(crate) fn part(&self, extent: &Extent) -> PartBytes<'_> {
+        let bytes = part(&self.parts, extent);
+        PartBytes { bytes, is_verified: self.is_verified && !bytes.is_empty() }
     }
 
     /// Decodes what was read of `block`.
@@ -230,7 +233,7 @@ mod tests {
             let work = work();
             work.note_read(read_before);
             let raw = block_on(Fetch::new(&work, block, &[part]).expect("it fits").read(&world.catalog, &open)).expect("it is there");
-            assert!(part.check(raw.part(part)).is_ok());
+            assert!(part.check(raw.part(part).bytes).is_ok());
             world.store.take_reads().len()
         };
         assert_eq!([CACHED_PER_QUERY, 0, 0, CACHED_PER_QUERY].map(reads), [1, 1, 0, 0]);

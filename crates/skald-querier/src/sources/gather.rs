@@ -3,9 +3,10 @@
 use super::{Place, RunSource, Sources, StreamSources};
 use crate::request::budget::{Budget, Held};
 use crate::request::error::QueryError;
-use crate::sources::memory;
+use crate::sources::memory::{self, InMemory};
 use crate::sources::reader::Reader;
-use crate::sources::tables::{self, Matched, Opened, Tables};
+use crate::sources::sieve::Sieve;
+use crate::sources::tables::{self, Matched, Opened, StreamChoice, Tables};
 use crate::sources::tenants::View;
 use crate::sources::unit::UnitRun;
 use crate::sources::wanted::{self, MatchingWanted, Wanted};
@@ -13,7 +14,7 @@ use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
 use skald_model::{GenerationPart, Labels, Rows, TenantId, TimeRange};
 use skald_rpc::{Copies, Ingester, SelectedRows};
-use skald_store::{OpenObject, Origin};
+use skald_store::{DataObject, OpenObject, Origin};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tracing::{Instrument, info_span};
@@ -40,21 +41,25 @@ pub(crate) async fn gather(
             let _store = reader.work.reads_store();
             let tables = Tables::look_up(reader, view.tenant(), range, &in_memory, &HashSet::new()).await;
             let objects = wanted::objects(reader, &matcher, range, tables, &mut sources).await?;
-            tables::open(reader, objects, |object| in_memory.needed_of(object, range)).try_collect::<Vec<_>>().await
+            // Explain reports every stream, and the digests of replicas cover whole streams.
+            let lists_all = || reader.work.profiler().is_some() || may_have_replicas(&objects, &in_memory, range);
+            let sieve = (!wanted.probe().is_anything()).then(|| Sieve { matcher: matcher.clone(), range, lists_all: lists_all() });
+            let opened = tables::open(reader, objects, |object| in_memory.needed_of(object, range), sieve.as_ref());
+            Ok::<_, QueryError>((opened.try_collect::<Vec<_>>().await?, sieve.as_ref().is_some_and(|sieve| sieve.lists_all)))
         };
-        let opened = look_up.instrument(info_span!("look up objects")).await?;
-        found.push((matcher, in_memory, opened));
+        let (opened, lists_all) = look_up.instrument(info_span!("look up objects")).await?;
+        found.push((matcher, in_memory, opened, lists_all));
     }
     let of_object = |opened: &Opened| match opened {
         Opened::Matched(matched) => matched.steps(),
         Opened::NothingWanted | Opened::Unreadable(_) => 0,
     };
-    let steps = found.iter().map(|(_, in_memory, opened)| in_memory.steps() + opened.iter().map(of_object).sum::<usize>()).sum();
+    let steps = found.iter().map(|(_, in_memory, opened, _)| in_memory.steps() + opened.iter().map(of_object).sum::<usize>()).sum();
     let work = reader.work.clone();
     let build = move || {
         let mut builder = Builder::new(range, work.budget());
         builder.sources = sources;
-        for (matcher, in_memory, opened) in found {
+        for (matcher, in_memory, opened, lists_all) in found {
             let view = &matcher.view;
             for mut rows in in_memory.rows {
                 if let Some(copies) = in_memory.copies.get(&rows.disk) {
@@ -74,7 +79,7 @@ pub(crate) async fn gather(
                             profiler.found(&matched.profile(range));
                         }
                         let copies = matched.open.object.name.disk().and_then(|disk| in_memory.copies.get(&disk));
-                        builder.add_object(view, matched, copies.map(Arc::as_ref))?;
+                        builder.add_object(view, matched, copies.map(Arc::as_ref), lists_all)?;
                     }
                     Opened::NothingWanted => {}
                     Opened::Unreadable(warning) => {
@@ -87,6 +92,16 @@ pub(crate) async fn gather(
         Ok(builder.finish())
     };
     reader.work.steps(steps, build).await
+}
+
+/// Whether objects of several ingesters may be read.
+fn may_have_replicas(objects: &[(Arc<DataObject>, StreamChoice)], in_memory: &InMemory, range: TimeRange) -> bool {
+    let is_read = |object: &&Arc<DataObject>| {
+        let needed = in_memory.needed_of(object, range);
+        !needed.is_empty() && object.rows().is_none_or(|rows| needed.overlaps(rows.min_time, rows.max_time))
+    };
+    let mut disks = objects.iter().map(|(object, _)| object).filter(is_read).filter_map(|object| object.name.disk());
+    disks.next().is_some_and(|first| disks.any(|disk| disk != first))
 }
 
 /// Wraps in-memory rows as sources.
@@ -106,7 +121,8 @@ pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: T
 
 struct Builder {
     range: TimeRange,
-    by_labels: FxHashMap<Labels, usize>,
+    /// Numbers of the streams, by [`Labels::wide_fingerprint`].
+    by_labels: FxHashMap<u128, usize>,
     sources: Sources,
     held: Held,
 }
@@ -123,8 +139,7 @@ impl Builder {
 
     fn stream(&mut self, labels: &Labels) -> &mut StreamSources {
         let streams = &mut self.sources.streams;
-        let at = self.by_labels.get(labels).copied().unwrap_or_else(|| {
-            self.by_labels.insert(labels.clone(), streams.len());
+        let at = *self.by_labels.entry(labels.wide_fingerprint()).or_insert_with(|| {
             streams.push(StreamSources { labels: labels.clone(), runs: Vec::new() });
             streams.len() - 1
         });
@@ -149,9 +164,16 @@ impl Builder {
         Ok(())
     }
 
-    fn add_object(&mut self, view: &View, matched: Matched, copies: Option<&Copies>) -> Result<(), QueryError> {
-        let Matched { open, mut streams, has_all, held } = matched;
+    fn add_object(&mut self, view: &View, matched: Matched, copies: Option<&Copies>, lists_all: bool) -> Result<(), QueryError> {
+        let Matched { open, mut streams, has_all, mut sifted, held } = matched;
         let (number, range) = (self.sources.objects.len(), self.range);
+        self.sources.stats.blocks_matched += sifted.blocks;
+        self.sources.stats.blocks_skipped += sifted.blocks;
+        let pending = lists_all.then(|| std::mem::take(&mut sifted));
+        self.sources.unlisted_bytes += sifted.line_bytes;
+        if streams.is_empty() {
+            return Ok(());
+        }
         if copies.is_some_and(|copies| !copies.streams.is_empty() && drop_copies(&open, &mut streams, range, copies)) {
             if streams.is_empty() {
                 return Ok(());
@@ -173,6 +195,9 @@ impl Builder {
                 let run = *run;
                 let order = order(at_of(&open), first_row);
                 first_row += u64::from(run.rows);
+                if !sifted.passes(at.block) {
+                    continue;
+                }
                 is_inside &= range.covers(run.min_time, run.max_time);
                 if range.overlaps(run.min_time, run.max_time) {
                     let place = Place::Block { object: number, block: at.block, run };
@@ -185,6 +210,7 @@ impl Builder {
         if !is_inside || (!has_all && !range.covers(min, max)) {
             self.sources.outside.insert(number);
         }
+        self.sources.pending.extend(pending.map(|sifted| (number, sifted)));
         self.sources.objects.push(open);
         self.sources.held.push(held);
         Ok(())

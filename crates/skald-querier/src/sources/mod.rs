@@ -3,6 +3,7 @@
 pub(crate) mod cache;
 pub(crate) mod copies;
 pub(crate) mod fetch;
+pub(crate) mod filters;
 pub(crate) mod gather;
 pub(crate) mod lookup;
 pub(crate) mod memory;
@@ -10,18 +11,22 @@ pub(crate) mod overlap;
 pub(crate) mod piece;
 mod profile;
 pub(crate) mod reader;
+mod sieve;
 pub(crate) mod tables;
 pub(crate) mod tenants;
 pub(crate) mod unit;
 pub(crate) mod wanted;
 
 use crate::request::budget::Held;
+use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
+use crate::request::work::Work;
+use crate::sources::sieve::Sifted;
 use skald_block::{ColumnEntry, Run};
 use skald_logql::exec::RunCounts;
 use skald_model::{Labels, Rows, TimeRange, Timestamp};
 use skald_store::OpenObject;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 /// Contiguous rows of one stream.
@@ -98,6 +103,10 @@ pub(crate) struct Sources {
     /// Objects with runs that were dropped as unreadable or as replicas.
     pub(crate) partial: HashSet<usize>,
     pub(crate) streams: Vec<StreamSources>,
+    /// Line bytes of the runs that were never listed, because the filters rule them out.
+    unlisted_bytes: u64,
+    /// By object, the filters' verdict on runs that are listed all the same.
+    pending: BTreeMap<usize, Sifted>,
     pub(crate) warnings: Vec<String>,
     pub(crate) stats: QueryStats,
     /// Memory of footers and runs.
@@ -105,10 +114,28 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Line bytes of all runs that overlap `range`.
+    /// Line bytes of all runs that overlap `range`, whether they pass the filters or not. Call this before [`Sources::drop_ruled_out`].
     pub(crate) fn line_bytes(&self, range: TimeRange) -> u64 {
         let inside = self.streams.iter().flat_map(|stream| &stream.runs).filter(|run| range.overlaps(run.min, run.max));
-        inside.map(|run| run.place.line_bytes()).sum()
+        self.unlisted_bytes + inside.map(|run| run.place.line_bytes()).sum::<u64>()
+    }
+
+    /// Drops the runs that are still listed although the filters rule them out.
+    pub(crate) async fn drop_ruled_out(mut self, work: &Work) -> Result<Self, QueryError> {
+        if self.pending.is_empty() {
+            return Ok(self);
+        }
+        let steps = StreamSources::steps(&self.streams);
+        let drop_runs = move || {
+            let pending = std::mem::take(&mut self.pending);
+            let passes = |run: &RunSource| match run.place {
+                Place::Memory(_) => true,
+                Place::Block { object, block, .. } => pending.get(&object).is_none_or(|sifted| sifted.passes(block)),
+            };
+            self.streams.iter_mut().for_each(|stream| stream.runs.retain(passes));
+            Ok(self)
+        };
+        work.steps(steps, drop_runs).await
     }
 }
 

@@ -4,15 +4,17 @@
 //! their rows.
 
 mod compare;
+mod known;
+
+pub(crate) use known::KnownOverlaps;
 
 use crate::request::budget::Held;
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
-use crate::sources::unit::{Unit, units_of};
 use crate::sources::{Place, RunSource, Sources, StreamSources};
 use compare::{Batch, Compared, ROW_BYTES};
 use futures::stream::{self, StreamExt};
-use rustc_hash::FxHashSet;
+use known::{Kept, WindowId};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -37,110 +39,104 @@ struct Piece {
 /// Pieces of one stream that may share entries. Of equal entries, that of the first piece counts.
 type Window = Vec<Piece>;
 
-/// Sources whose duplicates are not marked yet.
-pub(crate) struct Overlaps {
+/// Runs that cannot be read, with their warnings.
+type Unreadable = BTreeMap<RunNumber, String>;
+
+/// Sets [`RunSource::keep`] of the runs that have duplicates. A run that cannot be read is left out, with a warning.
+pub(crate) async fn drop_duplicates(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
+    in_batches_of(BATCH_ROWS * reader.work.budget().limit().min(BATCH_BUDGET) / BATCH_BUDGET, reader, sources).await
+}
+
+async fn in_batches_of(batch_rows: u64, reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
+    let held = reader.work.budget().hold_nothing();
+    let mut overlaps = Overlaps { sources, windows: Vec::new(), unreadable: Unreadable::new(), batch_rows, held };
+    loop {
+        let (steps, known) = (StreamSources::steps(&overlaps.sources.streams), reader.overlaps.clone());
+        overlaps = reader.work.steps(steps, move || overlaps.find(&known).map(|()| overlaps)).await?;
+        let failed = overlaps.compare(reader).await?;
+        if failed.is_empty() {
+            return Ok(overlaps.finish());
+        }
+        // Start over without them, so that they cannot mask entries that other runs have.
+        overlaps.sources.streams.iter_mut().flat_map(|stream| &mut stream.runs).for_each(|run| run.keep = None);
+        overlaps.unreadable.extend(failed);
+    }
+}
+
+/// Sources whose duplicates are being marked.
+struct Overlaps {
     sources: Sources,
+    /// Those that have to be compared.
     windows: Vec<Window>,
+    unreadable: Unreadable,
     batch_rows: u64,
-    _held: Held,
+    held: Held,
 }
 
 impl Overlaps {
-    pub(crate) async fn find(reader: &Reader, sources: Sources) -> Result<Self, QueryError> {
-        let batch_rows = BATCH_ROWS * reader.work.budget().limit().min(BATCH_BUDGET) / BATCH_BUDGET;
-        Self::in_batches_of(batch_rows, reader, sources).await
-    }
-
-    async fn in_batches_of(batch_rows: u64, reader: &Reader, mut sources: Sources) -> Result<Self, QueryError> {
-        let (steps, mut held) = (StreamSources::steps(&sources.streams), reader.work.budget().hold_nothing());
-        let find = move || {
-            let mut windows = Vec::new();
-            for (number, stream) in sources.streams.iter_mut().enumerate() {
-                stream.runs.sort_by_key(|run| (run.min, run.max, run.order));
-                for window in windows_of(number, &stream.runs, batch_rows) {
+    /// Marks the duplicates that are `known`, and lists the other windows.
+    fn find(&mut self, known: &KnownOverlaps) -> Result<(), QueryError> {
+        let Overlaps { sources: Sources { objects, streams, .. }, windows, unreadable, batch_rows, held } = self;
+        windows.clear();
+        held.resize(0)?;
+        for (number, StreamSources { runs, .. }) in streams.iter_mut().enumerate() {
+            runs.sort_by_key(|run| (run.min, run.max, run.order));
+            for window in windows_of(number, runs, *batch_rows, unreadable) {
+                if let Some(kept) = WindowId::of(&window, objects).and_then(|id| known.get(id)) {
+                    mark(runs, &window, &kept);
+                } else {
                     held.grow(size_of_val(&window[..]) as u64)?;
                     windows.push(window);
                 }
             }
-            // Neighbouring streams share blocks, which a batch decodes once.
-            windows.sort_by_key(|window| &sources.streams[window[0].run.0].labels);
-            Ok(Overlaps { sources, windows, batch_rows, _held: held })
-        };
-        reader.work.steps(steps, find).await
-    }
-
-    /// The blocks that have to be read for the comparison.
-    pub(crate) fn blocks(&self) -> Vec<Unit> {
-        let runs = self.windows.iter().flatten().filter(|piece| piece.place.object().is_some()).map(|piece| {
-            let stream = &self.sources.streams[piece.run.0];
-            (&stream.labels, stream.runs[piece.run.1].clone())
-        });
-        units_of(&self.sources.objects, runs)
-    }
-
-    /// Compares no other blocks than these. Rows that a query does not want may as well come twice.
-    pub(crate) fn narrow_to(&mut self, blocks: &[Unit]) {
-        let id = |unit: &Unit| if let Unit::Block { block, .. } = unit { Some((block.open.object.id(), block.number)) } else { None };
-        let (blocks, objects): (FxHashSet<_>, _) = (blocks.iter().filter_map(id).collect(), &self.sources.objects);
-        retain(&mut self.windows, |piece| match piece.place {
-            Place::Memory(_) => true,
-            Place::Block { object, block, .. } => blocks.contains(&(objects[object].object.id(), block)),
-        });
-    }
-
-    /// Sets [`RunSource::keep`] of the runs that have duplicates. A run that cannot be read is left out, with a warning.
-    pub(crate) async fn drop_duplicates(mut self, reader: &Reader) -> Result<Sources, QueryError> {
-        let mut unreadable = BTreeMap::new();
-        loop {
-            let failed = self.mark(reader).await?;
-            if failed.is_empty() {
-                break;
-            }
-            // Start over without them, so that they cannot mask entries that other runs have.
-            self.sources.streams.iter_mut().flat_map(|stream| &mut stream.runs).for_each(|run| run.keep = None);
-            retain(&mut self.windows, |piece| !failed.contains_key(&piece.run));
-            unreadable.extend(failed);
         }
+        // Neighbouring streams share blocks, which a batch decodes once.
+        windows.sort_by_key(|window| &streams[window[0].run.0].labels);
+        Ok(())
+    }
+
+    /// Marks the duplicates in the listed windows, and returns the runs that turn out to be unreadable.
+    async fn compare(&mut self, reader: &Reader) -> Result<Unreadable, QueryError> {
+        let Overlaps { sources: Sources { objects, streams, .. }, windows, batch_rows, .. } = self;
+        let (objects, windows) = (&objects[..], &windows[..]);
+        let at_once = (reader.work.budget().limit() / BATCH_BUDGET).clamp(1, reader.pool.threads() as u64) as usize;
+        let compare = |batch: Range<usize>| async move { (batch.clone(), Batch::of(&windows[batch]).compare(reader, objects).await) };
+        let mut compared = stream::iter(batches(windows, *batch_rows)).map(compare).buffer_unordered(at_once);
+        let mut unreadable = Unreadable::new();
+        while let Some((batch, result)) = compared.next().await {
+            match result? {
+                Compared::Unreadable(runs) => unreadable.extend(runs),
+                Compared::Kept(kept) => {
+                    let found = windows[batch].iter().zip(kept);
+                    found.clone().for_each(|(window, kept)| mark(&mut streams[window[0].run.0].runs, window, &kept));
+                    reader.overlaps.extend(found.filter_map(|(window, kept)| Some((WindowId::of(window, objects)?, kept))));
+                }
+            }
+        }
+        Ok(unreadable)
+    }
+
+    fn finish(self) -> Sources {
         let mut sources = self.sources;
-        for ((stream, run), warning) in unreadable.into_iter().rev() {
+        for ((stream, run), warning) in self.unreadable.into_iter().rev() {
             sources.partial.extend(sources.streams[stream].runs.remove(run).place.object());
             sources.stats.unreadable += 1;
             sources.warnings.push(warning);
         }
         let duplicates = |run: &RunSource| run.keep.as_ref().map_or(0, |keep| u64::from(run.rows) - keep.len() as u64);
         sources.stats.duplicates += sources.streams.iter().flat_map(|stream| &stream.runs).map(duplicates).sum::<u64>();
-        Ok(sources)
-    }
-
-    /// Marks duplicates, and returns the unreadable runs with their warnings.
-    async fn mark(&mut self, reader: &Reader) -> Result<BTreeMap<RunNumber, String>, QueryError> {
-        let Overlaps { sources: Sources { objects, streams, .. }, windows, batch_rows, .. } = self;
-        let at_once = (reader.work.budget().limit() / BATCH_BUDGET).clamp(1, reader.pool.threads() as u64) as usize;
-        let compare = |batch: Range<usize>| Batch::of(&windows[batch]).compare(reader, objects);
-        let mut compared = stream::iter(batches(windows, *batch_rows)).map(compare).buffer_unordered(at_once);
-        let mut unreadable = BTreeMap::new();
-        while let Some(batch) = compared.next().await {
-            match batch? {
-                Compared::Unreadable(runs) => unreadable.extend(runs),
-                Compared::Kept(runs) => {
-                    for ((stream, run), kept) in runs {
-                        match &mut streams[stream].runs[run].keep {
-                            Some(keep) => keep.retain(|row| kept.binary_search(row).is_ok()),
-                            all => *all = Some(kept),
-                        }
-                    }
-                }
-            }
-        }
-        Ok(unreadable)
+        sources
     }
 }
 
-fn retain(windows: &mut Vec<Window>, stays: impl Fn(&Piece) -> bool) {
-    windows.retain_mut(|window| {
-        window.retain(&stays);
-        may_repeat(window.iter().map(|piece| &piece.place))
-    });
+/// Masks the duplicates of one window in the `runs` of its stream.
+fn mark(runs: &mut [RunSource], window: &Window, kept: &Kept) {
+    for (piece, kept) in kept.iter() {
+        match &mut runs[window[*piece].run.1].keep {
+            Some(keep) => keep.retain(|row| kept.binary_search(row).is_ok()),
+            all => *all = Some(kept.clone()),
+        }
+    }
 }
 
 fn batches(windows: &[Window], batch_rows: u64) -> Vec<Range<usize>> {
@@ -155,8 +151,8 @@ fn batches(windows: &[Window], batch_rows: u64) -> Vec<Range<usize>> {
     batches
 }
 
-/// The windows of a stream whose runs are sorted by their first time.
-fn windows_of(stream: usize, runs: &[RunSource], window_rows: u64) -> impl Iterator<Item = Window> {
+/// The windows of a stream whose runs are sorted by their first time, without the `unreadable` ones.
+fn windows_of(stream: usize, runs: &[RunSource], window_rows: u64, unreadable: &Unreadable) -> Vec<Window> {
     let of_cluster = move |cluster: Range<usize>| {
         let shared = shared_times(&runs[cluster.clone()]);
         windows(&runs[cluster.clone()], window_rows).into_iter().map(move |(from, to)| {
@@ -164,12 +160,13 @@ fn windows_of(stream: usize, runs: &[RunSource], window_rows: u64) -> impl Itera
                 let times = shared.map(|(min, max)| min.max(from).0..=max.min(to).0).filter(|times| !times.is_empty())?;
                 Some(Piece { run: (stream, run), place: runs[run].place.clone(), rows: runs[run].rows, times })
             };
-            let mut window: Window = cluster.clone().zip(&shared).filter_map(piece).collect();
+            let readable = cluster.clone().zip(&shared).filter(|(run, _)| !unreadable.contains_key(&(stream, *run)));
+            let mut window: Window = readable.filter_map(piece).collect();
             window.sort_by_key(|piece| runs[piece.run.1].order);
             window
         })
     };
-    clusters(runs).into_iter().flat_map(of_cluster).filter(|window| may_repeat(window.iter().map(|piece| &piece.place)))
+    clusters(runs).into_iter().flat_map(of_cluster).filter(|window| may_repeat(window.iter().map(|piece| &piece.place))).collect()
 }
 
 /// Groups of runs (sorted by first time) that may share entries: those that overlap in time, or a chunk of memory by itself.

@@ -4,6 +4,7 @@ use crate::request::budget::Held;
 use crate::request::error::QueryError;
 use crate::sources::memory::InMemory;
 use crate::sources::reader::Reader;
+use crate::sources::sieve::{Sieve, Sifted};
 use futures::{Stream, StreamExt};
 use skald_block::StreamTable;
 use skald_logql::exec::Selector;
@@ -11,6 +12,7 @@ use skald_model::{ErrorKind, Labels, TenantId, TimeRange};
 use skald_runtime::chain;
 use skald_store::{DataObject, OpenIndex, OpenObject, ReadError, Table};
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -36,12 +38,13 @@ pub(crate) struct IndexedTable {
     pub(crate) is_whole: bool,
 }
 
-/// An object and its matching streams (at least one), sorted by number. Charged to the budget until dropped.
+/// An object and its matching streams, sorted by number. Only a sieve can leave none. Charged to the budget until dropped.
 pub(crate) struct Matched {
     pub(crate) open: Arc<OpenObject>,
     pub(crate) streams: Vec<(u32, Labels)>,
     /// Whether `streams` includes matching streams with no rows in the range. An index omits those.
     pub(crate) has_all: bool,
+    pub(crate) sifted: Sifted,
     pub(crate) held: Held,
 }
 
@@ -52,8 +55,51 @@ impl Matched {
     }
 }
 
-/// Selects streams from an object's stream table.
-pub(crate) type Choose = dyn Fn(&StreamTable) -> Vec<(u32, Labels)> + Send + Sync;
+/// Selects streams from an object's stream table, in ascending order.
+pub(crate) type Choose = dyn Fn(&StreamTable) -> Vec<u32> + Send + Sync;
+
+/// The selected streams of an object. A table's label sets are made last, for the streams that are left.
+pub(crate) struct Chosen {
+    /// Ascending.
+    pub(crate) numbers: Vec<u32>,
+    labels: ChosenLabels,
+}
+
+enum ChosenLabels {
+    InTable(Arc<StreamTable>),
+    /// One for each number.
+    Listed(Vec<Labels>),
+}
+
+impl Chosen {
+    /// Whether any of the streams at these places has the label.
+    pub(crate) fn have_label(&self, places: Range<usize>, name: &str) -> bool {
+        match &self.labels {
+            ChosenLabels::InTable(table) => {
+                table.has_name(name) && self.numbers[places].iter().any(|at| !table.value(*at, name).is_empty())
+            }
+            ChosenLabels::Listed(labels) => labels[places].iter().any(|labels| labels.get(name).is_some()),
+        }
+    }
+
+    /// `stays` has a flag for each stream.
+    pub(crate) fn retain(&mut self, stays: &[bool]) {
+        fn retain<T>(list: &mut Vec<T>, mut stays: std::slice::Iter<'_, bool>) {
+            list.retain(|_| stays.next() == Some(&true));
+        }
+        retain(&mut self.numbers, stays.iter());
+        if let ChosenLabels::Listed(labels) = &mut self.labels {
+            retain(labels, stays.iter());
+        }
+    }
+
+    fn with_labels(self) -> Vec<(u32, Labels)> {
+        match self.labels {
+            ChosenLabels::InTable(table) => self.numbers.into_iter().map(|stream| (stream, table.labels(stream))).collect(),
+            ChosenLabels::Listed(labels) => self.numbers.into_iter().zip(labels).collect(),
+        }
+    }
+}
 
 /// What is known of an object's streams before it is opened.
 pub(crate) enum StreamChoice {
@@ -141,13 +187,20 @@ pub(crate) fn open<'a>(
     reader: &'a Reader,
     objects: Vec<(Arc<DataObject>, StreamChoice)>,
     range_of: impl Fn(&DataObject) -> TimeRange,
+    sieve: Option<&'a Sieve>,
 ) -> impl Stream<Item = Result<Opened, QueryError>> + 'a {
     let objects: Vec<_> =
         objects.into_iter().map(|(object, wanted)| (range_of(&object), object, wanted)).filter(|(range, _, _)| !range.is_empty()).collect();
-    futures::stream::iter(objects).map(move |(range, object, wanted)| open_one(reader, object, wanted, range)).buffered(OPEN_MAX)
+    futures::stream::iter(objects).map(move |(range, object, wanted)| open_one(reader, object, wanted, range, sieve)).buffered(OPEN_MAX)
 }
 
-async fn open_one(reader: &Reader, object: Arc<DataObject>, wanted: StreamChoice, range: TimeRange) -> Result<Opened, QueryError> {
+async fn open_one(
+    reader: &Reader,
+    object: Arc<DataObject>,
+    wanted: StreamChoice,
+    range: TimeRange,
+    sieve: Option<&Sieve>,
+) -> Result<Opened, QueryError> {
     let (pool, budget) = (reader.pool.as_ref(), reader.work.budget());
     reader.work.check()?;
     let opened = match &wanted {
@@ -169,13 +222,24 @@ async fn open_one(reader: &Reader, object: Arc<DataObject>, wanted: StreamChoice
     let table_bytes = table.as_ref().map_or(0, |table| table.heap_bytes());
     let has_all = table.is_some();
     let mut held = budget.hold((open.heap_bytes() + table_bytes) as u64)?;
-    let streams = match (wanted, table) {
-        (StreamChoice::Among(choose), Some(table)) => reader.work.steps(table.len(), move || Ok(choose(&table))).await?,
-        (StreamChoice::Known(streams), _) => streams,
-        (StreamChoice::Among(_), None) => Vec::new(),
+    let chosen = match (wanted, table) {
+        (StreamChoice::Among(choose), Some(table)) => {
+            reader.work.steps(table.len(), move || Ok(Chosen { numbers: choose(&table), labels: ChosenLabels::InTable(table) })).await?
+        }
+        (StreamChoice::Known(streams), _) => {
+            let (numbers, labels) = streams.into_iter().unzip();
+            Chosen { numbers, labels: ChosenLabels::Listed(labels) }
+        }
+        (StreamChoice::Among(_), None) => return Ok(Opened::NothingWanted),
     };
+    let (chosen, sifted) = match sieve {
+        _ if chosen.numbers.is_empty() => return Ok(Opened::NothingWanted),
+        Some(sieve) => sieve.sift(reader, &open, chosen).await?,
+        None => (chosen, Sifted::default()),
+    };
+    let streams = reader.work.steps(chosen.numbers.len(), move || Ok(chosen.with_labels())).await?;
     held.resize(open.heap_bytes() as u64 + streams.iter().map(|(_, labels)| label_bytes(labels)).sum::<u64>())?;
-    Ok(if streams.is_empty() { Opened::NothingWanted } else { Opened::Matched(Matched { open, streams, has_all, held }) })
+    Ok(Opened::Matched(Matched { open, streams, has_all, sifted, held }))
 }
 
 /// Approximate memory use of a label set.
@@ -190,7 +254,7 @@ pub(crate) fn missing(error: &ReadError) -> String {
 
 /// The streams of an object that match `selector`, and `label_values` for labels that every stream has. Equality matchers use the postings;
 /// the others filter the result.
-pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_values: &[(String, Vec<String>)]) -> Vec<(u32, Labels)> {
+pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
     let mut narrowed: Option<Vec<u32>> = None;
     for (name, value) in selector.equalities() {
         let with = table.streams_with(name, value);
@@ -224,10 +288,10 @@ pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_v
         others.flat_map(|(_, streams)| streams).for_each(|stream| passes[*stream as usize] = !if_absent);
         streams.retain(|stream| passes[*stream as usize]);
     }
-    let mut labeled = Vec::with_capacity(if by_stream.is_empty() { streams.len() } else { 0 });
-    let matches = |labels: &Labels| by_stream.iter().all(|(at, name)| selector.matcher_matches(*at, labels.get(name).unwrap_or_default()));
-    labeled.extend(streams.into_iter().map(|stream| (stream, table.labels(stream))).filter(|(_, labels)| matches(labels)));
-    labeled
+    for (at, name) in by_stream {
+        streams.retain(|stream| selector.matcher_matches(at, table.value(*stream, name)));
+    }
+    streams
 }
 
 /// The sorted union of sorted lists.

@@ -43,6 +43,11 @@ impl View {
         &self.selector
     }
 
+    /// Whether [`View::labels`] may have this label where the stream has not.
+    pub(crate) fn may_add(&self, name: &str) -> bool {
+        self.is_named && [TENANT_LABEL, ORIGINAL].contains(&name)
+    }
+
     /// Labels of a stream as the query sees them.
     pub(crate) fn labels<'a>(&self, labels: &'a Labels) -> Cow<'a, Labels> {
         if !self.is_named {

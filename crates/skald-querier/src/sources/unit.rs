@@ -5,7 +5,6 @@ use crate::sources::{Place, RunSource, Sources, StreamSources};
 use skald_block::Run;
 use skald_logql::exec::{LineNeed, Needs, Selection};
 use skald_model::{Labels, Rows, Timestamp};
-use skald_store::OpenObject;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -38,6 +37,11 @@ impl UnitRun {
     }
 }
 
+/// Whether the stream of any of `runs` has this label.
+pub(crate) fn have_label(runs: &[UnitRun], name: &str) -> bool {
+    runs.iter().any(|run| run.labels.get(name).is_some())
+}
+
 impl Unit {
     /// Bytes of all lines of its rows, or of its block.
     pub(crate) fn raw_bytes(&self) -> u64 {
@@ -67,12 +71,10 @@ impl Unit {
 
 /// One unit for each chunk of memory and each block, with all its runs.
 pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
-    let runs = sources.streams.iter_mut().flat_map(|StreamSources { labels, runs }| std::iter::repeat(&*labels).zip(runs.drain(..)));
+    let Sources { objects, streams, .. } = sources;
+    let runs = streams.iter_mut().flat_map(|StreamSources { labels, runs }| std::iter::repeat(&*labels).zip(runs.drain(..)));
     // A run that is entirely duplicates need not be read.
-    units_of(&sources.objects, runs.filter(|(_, run)| run.keep.as_ref().is_none_or(|keep| !keep.is_empty())))
-}
-
-pub(super) fn units_of<'a>(objects: &[Arc<OpenObject>], runs: impl Iterator<Item = (&'a Labels, RunSource)>) -> Vec<Unit> {
+    let runs = runs.filter(|(_, run)| run.keep.as_ref().is_none_or(|keep| !keep.is_empty()));
     let mut blocks: Vec<Vec<Vec<UnitRun>>> = vec![Vec::new(); objects.len()];
     let mut units = Vec::new();
     runs.for_each(|(labels, RunSource { order, place, keep, .. })| match place {

@@ -10,7 +10,7 @@ use crate::sources::tenants::{TENANT_LABEL, View};
 use futures::StreamExt;
 use skald_block::StreamTable;
 use skald_index::{IndexedStream, Matcher};
-use skald_logql::exec::{Pipeline, RangeLeaf, Selector};
+use skald_logql::exec::{Pipeline, Probe, RangeLeaf, Selector};
 use skald_logql::plan::LogPlan;
 use skald_model::{Labels, TimeRange};
 use skald_store::DataObject;
@@ -18,10 +18,15 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 
-/// A query's conditions on streams.
+/// A query's conditions on streams and blocks.
 pub(crate) trait Wanted: Send + Sync + 'static {
     fn selector(&self) -> &Selector;
     fn pipeline(&self) -> &Pipeline;
+
+    /// What a block must contain to be read.
+    fn probe(&self) -> &Probe {
+        self.pipeline().block_probe()
+    }
 }
 
 impl Wanted for LogPlan {
@@ -58,9 +63,11 @@ impl MatchingWanted {
     }
 
     /// The streams of an object that are wanted.
-    fn choose(&self, table: &StreamTable, label_values: &[(String, Vec<String>)]) -> Vec<(u32, Labels)> {
+    fn choose(&self, table: &StreamTable, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
         let mut streams = tables::matching_streams(table, self.view.selector(), label_values);
-        streams.retain(|(_, labels)| self.can_match(labels));
+        if self.wanted.pipeline().tests_streams(|name| table.has_name(name) || self.view.may_add(name)) {
+            streams.retain(|stream| self.can_match(&table.labels(*stream)));
+        }
         streams
     }
 

@@ -63,7 +63,7 @@ impl Spread<'_> {
     /// Reads `units` and returns the states that belong to no part.
     pub(crate) async fn read(&self, units: Vec<Unit>, reading: Reading) -> Result<(Vec<MetricState>, Outcome), QueryError> {
         let reader = self.querier.reader(self.caller);
-        let (units, outcome) = reader.skip(units, &reading).await?;
+        let (units, outcome) = reader.skip(units, &reading);
         let peers = self.querier.peers();
         // Profiled queries run locally so that the profile covers every stage.
         let Some(origin) = self.origin.filter(|_| peers.len() > 1 && reader.work.profiler().is_none()) else {

@@ -39,7 +39,7 @@ use skald_model::{DiskId, Labels, Rows, TenantId, TimeRange, Timestamp};
 use skald_rpc::{Ingester, SelectedRows};
 use skald_store::DataObject;
 use std::any::Any;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
 
@@ -232,7 +232,7 @@ impl Asking {
             [view] => tables::matching_streams(table, view.selector(), &[]),
             views => {
                 let found = views.iter().flat_map(|view| tables::matching_streams(table, view.selector(), &[]));
-                found.collect::<BTreeMap<u32, Labels>>().into_iter().collect()
+                found.collect::<BTreeSet<u32>>().into_iter().collect()
             }
         };
         let choose: Arc<Choose> = Arc::new(choose);
@@ -279,7 +279,7 @@ impl Asking {
     async fn count_memory(&mut self, views: &Arc<[View]>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
         let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
-        let sources = overlap::Overlaps::find(&self.reader, sources).await?.drop_duplicates(&self.reader).await?;
+        let sources = overlap::drop_duplicates(&self.reader, sources).await?;
         self.stats.add(&sources.stats);
         let count = move |survey: &mut dyn Survey, counted: &mut QueryStats| {
             for stream in &sources.streams {
@@ -418,7 +418,7 @@ impl Asking {
         let reader = self.reader.clone();
         self.stats.footers += objects.len() as u64;
         let range = self.range;
-        let mut opened = pin!(tables::open(&reader, objects, |_| range));
+        let mut opened = pin!(tables::open(&reader, objects, |_| range, None));
         while let Some(one) = opened.next().await {
             match one? {
                 Opened::Matched(matched) => self.add_runs(views, matched).await?,

@@ -1,5 +1,6 @@
 //! Compares overlapping rows: by timestamp first, and those with equal timestamps by a 128-bit hash of line and pushed metadata.
 
+use super::known::Kept;
 use super::{Piece, RunNumber, Window};
 use crate::request::error::QueryError;
 use crate::sources::Place;
@@ -31,8 +32,8 @@ pub(super) struct Batch {
 }
 
 pub(super) enum Compared {
-    /// The other rows of the runs that have duplicates.
-    Kept(Vec<(RunNumber, Vec<u32>)>),
+    /// By window.
+    Kept(Vec<Kept>),
     Unreadable(Unreadable),
 }
 
@@ -152,10 +153,12 @@ impl Batch {
                 of_piece[later.row as usize] = true;
             }
         }
-        let with_repeats = self.pieces.iter().zip(repeats).filter(|(_, repeats)| !repeats.is_empty());
-        Compared::Kept(
-            with_repeats.map(|(piece, repeats)| (piece.run, (0..piece.rows).filter(|row| !repeats[*row as usize]).collect())).collect(),
-        )
+        let of_window = |window: &Range<usize>| {
+            let with_repeats = repeats[window.clone()].iter().enumerate().filter(|(_, repeats)| !repeats.is_empty());
+            let others = |repeats: &[bool]| (0..).zip(repeats).filter(|(_, is_repeat)| !**is_repeat).map(|(row, _)| row).collect();
+            with_repeats.map(|(piece, repeats)| (piece, others(repeats))).collect()
+        };
+        Compared::Kept(self.windows.iter().map(of_window).collect())
     }
 }
 

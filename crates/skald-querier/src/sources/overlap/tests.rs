@@ -3,6 +3,7 @@ use crate::QueryRequest;
 use crate::testing::{World, tenant};
 use futures::executor::block_on;
 use skald_block::Run;
+use skald_config::{ByteSize, Config};
 use skald_model::RowsBuilder;
 use skald_testkit::labels;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ fn kept_in_batches(runs: Vec<RunSource>, batch_rows: u64) -> Vec<Vec<u32>> {
     let world = World::new(Default::default(), Default::default());
     let reader = world.querier.reader(&world.querier.caller(vec![tenant("t")], Default::default()));
     let sources = Sources { streams: vec![StreamSources { labels: labels(&[("app", "a")]), runs }], ..Sources::default() };
-    let sources = block_on(async { Overlaps::in_batches_of(batch_rows, &reader, sources).await?.drop_duplicates(&reader).await });
+    let sources = block_on(in_batches_of(batch_rows, &reader, sources));
     assert!(reader.work.budget().hold(reader.work.budget().limit()).is_ok(), "all memory was given back");
     sources.expect("memory is readable").streams[0]
         .runs
@@ -81,23 +82,53 @@ fn blocks_of_one_object_that_touch_share_no_times_with_each_other() {
     assert_eq!(shared_times(&long_before), [times(5, 60), times(5, 6), times(50, 60)]);
 }
 
-/// Stores an object for each list of times. Returns the entries that a warm query finds, and its reads.
-fn found_and_reads(objects: &[Vec<i64>], filter: &str, limit: u32) -> (u64, usize) {
-    let mut world = World::new(Default::default(), Default::default());
+/// Stores an object for each list of times.
+fn stored(objects: &[Vec<i64>], config: Config) -> World {
+    let mut world = World::new(config, Default::default());
     for times in objects {
         let lines: Vec<String> =
             times.iter().zip(0..).map(|(at, row)| format!("{} {row}", if *at == 55 { "the-only-needle" } else { "hay" })).collect();
         let rows: Vec<(i64, &str)> = times.iter().copied().zip(lines.iter().map(String::as_str)).collect();
         world.store(&tenant("t"), &[(labels(&[("app", "a")]), skald_testkit::rows(&rows))], 1 << 20);
     }
-    let ask = || {
-        let (text, start, end, step) = (format!("{{app=\"a\"}} {filter}"), Timestamp(0), Timestamp(1000), Some(Duration::from_secs(1)));
-        let request = QueryRequest { text, start, end, step, interval: Duration::ZERO, limit: limit.into(), forward: false };
-        let answer = block_on(world.querier.query(&world.querier.caller(vec![tenant("t")], Default::default()), request));
-        (answer.expect("it is answered").stats.entries_returned, world.store.take_reads().len())
-    };
-    ask();
-    ask()
+    world
+}
+
+/// The entries that a query finds, and its reads.
+fn ask(world: &World, filter: &str, limit: u32) -> (u64, usize) {
+    let (text, start, end, step) = (format!("{{app=\"a\"}} {filter}"), Timestamp(0), Timestamp(1000), Some(Duration::from_secs(1)));
+    let request = QueryRequest { text, start, end, step, interval: Duration::ZERO, limit: limit.into(), forward: false };
+    let answer = block_on(world.querier.query(&world.querier.caller(vec![tenant("t")], Default::default()), request));
+    (answer.expect("it is answered").stats.entries_returned, world.store.take_reads().len())
+}
+
+/// Asks with footers and filters at hand, but no earlier comparison.
+fn found_and_reads(objects: &[Vec<i64>], filter: &str, limit: u32) -> (u64, usize) {
+    let mut config = Config::default();
+    config.querier.filter_cache_size = ByteSize(0);
+    let world = stored(objects, config);
+    ask(&world, filter, limit);
+    ask(&world, filter, limit)
+}
+
+#[test]
+fn stored_rows_are_compared_once_and_again_when_another_source_joins_them() {
+    let world = stored(&copies(2), Config::default());
+    assert!(matches!(ask(&world, "", 1000), (300, 120..)));
+    assert_eq!(ask(&world, "", 1000), (300, 30));
+    world.remember(&tenant("t"), &labels(&[("app", "a")]), skald_testkit::rows(&[(1, "hay 1"), (1, "new")]));
+    assert!(matches!(ask(&world, "", 1000), (301, 31..40)));
+    assert!(world.querier.metrics().overlap_cache_bytes.get() > 0);
+}
+
+#[test]
+fn streams_that_share_blocks_do_not_share_their_duplicates() {
+    let mut world = World::new(Config::default(), Default::default());
+    for other in ["same", "other"] {
+        let stream = |pod, line| (labels(&[("app", "a"), ("pod", pod)]), skald_testkit::rows(&[(1, line)]));
+        world.store(&tenant("t"), &[stream("1", "same"), stream("2", other)], 1 << 20);
+    }
+    assert_eq!([(); 2].map(|()| ask(&world, "", 10).0), [3, 3]);
 }
 
 /// Thirty objects of ten rows, each stored `times` times.

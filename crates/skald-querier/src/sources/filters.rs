@@ -1,0 +1,112 @@
+//! Asks an object's filters which of its blocks may contain a match.
+
+use crate::request::error::QueryError;
+use crate::sources::reader::Reader;
+use rustc_hash::FxHashMap;
+use skald_block::{BlockEntry, FilterQuery};
+use skald_logql::exec::Probe;
+use skald_runtime::chain;
+use skald_store::OpenObject;
+use std::sync::Arc;
+
+/// Number of blocks checked against a filter page per step.
+const BLOCKS_PER_STEP: usize = 256;
+
+/// What a name in a probe stands for in one block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Meaning {
+    /// A selected stream has such a label, so filters on the name apply to the label instead of the metadata.
+    Label,
+    Metadata,
+    Absent,
+}
+
+impl Meaning {
+    fn of(name: &str, block: &BlockEntry, is_label: bool) -> Self {
+        match is_label {
+            true => Meaning::Label,
+            false if block.columns_named(name).next().is_some() => Meaning::Metadata,
+            false => Meaning::Absent,
+        }
+    }
+}
+
+/// The filter query that a row of `block` must match to satisfy `probe`. `is_label` tells whether a selected stream in it has a label.
+pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&str) -> bool) -> FilterQuery {
+    let each = |probes: &[Probe]| probes.iter().map(|probe| query_for(probe, block, is_label)).collect();
+    let (anything, nothing) = (FilterQuery::And(Vec::new()), FilterQuery::Or(Vec::new()));
+    match probe {
+        Probe::All(members) => FilterQuery::And(each(members)),
+        Probe::Any(members) => FilterQuery::Or(each(members)),
+        Probe::Contains { literal, ignore_case } => FilterQuery::Contains { literal: literal.clone(), ignore_case: *ignore_case },
+        Probe::MetadataEquals { name, .. } | Probe::HasMetadata { name } => match (Meaning::of(name, block, is_label(name)), probe) {
+            (Meaning::Absent, _) => nothing,
+            (Meaning::Metadata, Probe::MetadataEquals { value, .. }) => {
+                FilterQuery::MetadataEquals { name: name.clone(), value: value.clone().into_bytes() }
+            }
+            (Meaning::Metadata | Meaning::Label, _) => anything,
+        },
+    }
+}
+
+/// Distinct filter queries, each with the blocks that it is for. Usually one serves a whole object.
+pub(crate) struct Questions(Vec<(FilterQuery, Vec<u32>)>);
+
+impl Questions {
+    /// `blocks` are of one object. Each comes with a test for the labels of its selected streams.
+    pub(crate) fn new<'a, F: Fn(&str) -> bool>(probe: &Probe, blocks: impl Iterator<Item = (&'a BlockEntry, F)>) -> Self {
+        let names = probe.metadata_names();
+        let (mut numbers, mut questions) = (FxHashMap::<Vec<Meaning>, usize>::default(), Vec::new());
+        let (mut meanings, mut before, mut number) = (Vec::new(), None, 0);
+        for (block, is_label) in blocks {
+            meanings.clear();
+            meanings.extend(names.iter().map(|name| Meaning::of(name, block, is_label(name))));
+            if before.as_ref() != Some(&meanings) {
+                number = *numbers.entry(meanings.clone()).or_insert_with(|| {
+                    questions.push((query_for(probe, block, &is_label), Vec::new()));
+                    questions.len() - 1
+                });
+                before = Some(meanings.clone());
+            }
+            questions[number].1.push(block.number);
+        }
+        Questions(questions)
+    }
+
+    /// For each block of the object, false if it was asked about and cannot match. Filters that cannot be read pass everything: that costs
+    /// time, not entries.
+    pub(crate) async fn passing(self, reader: &Reader, open: &Arc<OpenObject>) -> Result<Vec<bool>, QueryError> {
+        let mut passing = vec![true; open.footer.blocks.len()];
+        let filters = match &open.footer.filters {
+            Ok(filters) => filters,
+            Err(error) => {
+                tracing::warn!(object = open.object.path, error = chain(error), "cannot use the filters of a data object");
+                return Ok(passing);
+            }
+        };
+        let mut numbers: Vec<u32> = self.0.iter().flat_map(|(query, _)| filters.pages_needed(query)).collect();
+        let steps = numbers.len() * (1 + passing.len() / BLOCKS_PER_STEP);
+        numbers.sort_unstable();
+        numbers.dedup();
+        let bytes: u64 = numbers.iter().map(|number| filters.page_range(*number)).map(|range| range.end - range.start).sum();
+        let held = reader.work.budget().hold(2 * bytes)?;
+        let pages = match reader.catalog.filter_pages(open, filters, &numbers).await {
+            Ok(pages) => pages,
+            Err(error) => {
+                tracing::warn!(error = chain(&error), "cannot use the filters of a data object");
+                return Ok(passing);
+            }
+        };
+        let open = open.clone();
+        let find = move || {
+            let _held = held;
+            let filters = open.footer.filters.as_ref().expect("checked above");
+            for (query, blocks) in self.0 {
+                let matching = filters.matching_blocks(&query, &|number| pages.get(&number));
+                blocks.into_iter().for_each(|block| passing[block as usize] = matching.contains(block));
+            }
+            Ok(passing)
+        };
+        reader.work.steps(steps, find).await
+    }
+}
