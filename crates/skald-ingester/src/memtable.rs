@@ -3,7 +3,7 @@
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
 use skald_logql::exec::Selectors;
-use skald_model::{Day, GenerationPart, Labels, Rows, StreamChunks, TenantId, TimeRange, Timestamp};
+use skald_model::{Day, GenerationPart, Labels, PairBits, Rows, StreamChunks, TenantId, TimeRange, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -40,6 +40,14 @@ struct TenantTable {
 struct Streams {
     by_labels: FxHashMap<Labels, usize>,
     list: Vec<Arc<MemoryStream>>,
+    /// Of each stream in `list`.
+    bits: Vec<PairBits>,
+}
+
+impl Streams {
+    fn candidates(&self, selectors: &Selectors) -> Vec<Arc<MemoryStream>> {
+        self.bits.iter().zip(&self.list).filter(|(bits, _)| selectors.may_match(**bits)).map(|(_, stream)| stream.clone()).collect()
+    }
 }
 
 struct MemoryStream {
@@ -159,6 +167,7 @@ impl Memtable {
         let at = streams.list.len();
         streams.by_labels.insert(labels.clone(), at);
         streams.list.push(stream.clone());
+        streams.bits.push(PairBits::of(labels));
         self.bytes.fetch_add(labels.text_len() as u64 + STREAM_OVERHEAD, Ordering::Relaxed);
         stream
     }
@@ -170,7 +179,7 @@ impl Memtable {
 
     /// Streams of a tenant with rows in `range`, and their chunks unless only labels are asked for.
     pub fn select(&self, tenant: &TenantId, selectors: &Selectors, range: TimeRange, labels_only: bool) -> Vec<StreamChunks> {
-        let streams = self.tenants.read().get(tenant).map(|table| table.streams.read().list.clone()).unwrap_or_default();
+        let streams = self.tenants.read().get(tenant).map(|table| table.streams.read().candidates(selectors)).unwrap_or_default();
         let wanted = |chunk: &&Arc<Rows>| chunk.time_span().is_some_and(|(min, max)| range.overlaps(min, max));
         let select = |stream: Arc<MemoryStream>| {
             let chunks: Vec<Arc<Rows>> = stream.chunks.lock().iter().filter(wanted).cloned().collect();
@@ -248,6 +257,14 @@ mod tests {
 
     fn labels(app: &str) -> Labels {
         Labels::from_pairs([("app", app)]).expect("one name")
+    }
+
+    #[test]
+    fn a_selector_with_a_value_visits_few_other_streams() {
+        let (memtable, table) = (memtable(), TenantTable::default());
+        (0..1000).for_each(|app| drop(memtable.stream(&table, &labels(&app.to_string()))));
+        let visited = |text: &str| table.streams.read().candidates(&Selectors::parse(&[text.to_owned()]).expect("valid")).len();
+        assert_eq!([r#"{app="7"}"#, r#"{app=~"7|77"}"#, r#"{app=~"7.*"}"#].map(visited), [1, 2, 1000]);
     }
 
     #[test]

@@ -14,13 +14,13 @@ use crate::tail::Tails;
 use crate::tallies::{Snapshot, TallyBook};
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_config::{Config, TenantLimits};
-use skald_logql::ParseError;
 use skald_logql::exec::{LineFilters, Selector, Selectors};
-use skald_model::seam::{Seams, run_on_pool, run_steps};
+use skald_model::seam::{Seams, Stopped, run_on_pool, run_steps};
 use skald_model::{DiskId, ErrorKind, Generation, TenantId};
 use skald_rpc::{
     Covered, Durability, FlushedObject, PushBatch, PushError, ReadFailure, Replication, SelectError, SelectRequest, Selected, SelectedRows,
@@ -256,6 +256,52 @@ impl Ingester {
         Ok(reservation)
     }
 
+    async fn selected(&self, tenant: TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
+        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, .. } = request;
+        let (cpu, disk) = (&self.inner.seams.cpu, self.inner.known_as);
+        let stopped = |stopped: Stopped| SelectError::Unavailable(stopped.to_string());
+        let steps = if Selectors::are_at_hand(&selectors) { 0 } else { usize::MAX };
+        let selectors = run_steps(cpu.as_ref(), steps, move || Selectors::parse(&selectors)).await.map_err(stopped)?;
+        let selectors = selectors.map_err(|error| SelectError::Selector(error.to_string()))?;
+        let book = self.inner.tallies.as_ref().filter(|_| matches!(replication, Replication::Tally { .. }));
+        let tallied = book.and_then(|book| book.snapshot(&tenant, &selectors, self.inner.seams.clock.monotonic()));
+        // Read memory first. Rows flushed in between then appear in both places, and their generation identifies the copy.
+        let memtables = self.inner.shared.memtables();
+        let generations = memtables.iter().filter(|memtable| memtable.covers_objects()).map(|memtable| memtable.at()).collect();
+        let (objects, reaches_back) = match with_objects {
+            true => self.inner.catalog.flushed_lately(&tenant, range),
+            false => (Vec::new(), Duration::MAX),
+        };
+        let streams: usize = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
+        // Comparing replicas may hash or copy rows.
+        let rows = if matches!(replication, Replication::Ignore) || streams == 0 {
+            0
+        } else {
+            memtables.iter().map(|memtable| memtable.rows()).sum()
+        };
+        let steps = streams + rows as usize + tallied.as_ref().map_or(0, Snapshot::stream_count);
+        let steps = if line_filters.is_empty() || streams == 0 { steps } else { usize::MAX };
+        let select = move || {
+            let of = |memtable: &Arc<Memtable>| {
+                let streams = memtable.select(&tenant, &selectors, range, labels_only);
+                SelectedRows { disk, generation: memtable.at(), streams }
+            };
+            let mut rows: Vec<SelectedRows> = memtables.iter().map(of).collect();
+            let mut tallies = tallied.map(|tallied| tallied.select(&selectors, range));
+            replication.apply(&mut rows, tallies.as_mut());
+            let has_rows = !labels_only && rows.iter().any(|rows| !rows.streams.is_empty());
+            (rows, tallies, (has_rows && !line_filters.is_empty()).then(|| LineFilters::parse(&line_filters)))
+        };
+        let (rows, tallies, filters) = run_steps(cpu.as_ref(), steps, select).await.map_err(stopped)?;
+        let rows = match filters {
+            Some(filters) => filtered(rows, filters, cpu.clone()),
+            None => stream::iter(rows).map(Ok).boxed(),
+        };
+        let objects = objects.into_iter().map(|(name, size, is_stored)| FlushedObject { name, size, is_stored }).collect();
+        let covered = vec![Covered { disk, generations, objects, reaches_back, tallies, copies: None }];
+        Ok(Selected { covered, missing: Vec::new(), rows })
+    }
+
     pub(crate) fn seams(&self) -> &Seams {
         &self.inner.seams
     }
@@ -296,60 +342,12 @@ impl skald_rpc::Ingester for Ingester {
         if *self.inner.state.lock() == State::Replaying {
             return Err(SelectError::Unavailable("Ingester not ready: replaying the write-ahead log".to_owned()));
         }
-        let book = self.inner.tallies.as_ref().filter(|_| matches!(request.replication, Replication::Tally { .. }));
-        let tallied = book.and_then(|book| book.snapshot(tenant, self.inner.seams.clock.monotonic()));
-        // Read memory first. Rows flushed in between then appear in both places, and their generation identifies the copy.
-        let (memtables, tenant) = (self.inner.shared.memtables(), tenant.clone());
-        let generations = memtables.iter().filter(|memtable| memtable.covers_objects()).map(|memtable| memtable.at()).collect();
-        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, room: _, time_left, replies: _ } =
-            request;
-        let (objects, reaches_back) = match with_objects {
-            true => self.inner.catalog.flushed_lately(&tenant, range),
-            false => (Vec::new(), Duration::MAX),
-        };
-        let streams: usize = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
-        // Comparing replicas may hash or copy rows.
-        let rows = if matches!(replication, Replication::Ignore) || streams == 0 {
-            0
-        } else {
-            memtables.iter().map(|memtable| memtable.rows()).sum()
-        };
-        let steps = streams + rows as usize + tallied.as_ref().map_or(0, Snapshot::stream_count);
-        let steps = if Selectors::are_at_hand(&selectors) && (line_filters.is_empty() || streams == 0) { steps } else { usize::MAX };
-        let disk = self.inner.known_as;
-        let select = move || {
-            let selectors = Selectors::parse(&selectors)?;
-            let of = |memtable: &Arc<Memtable>| {
-                let streams = memtable.select(&tenant, &selectors, range, labels_only);
-                SelectedRows { disk, generation: memtable.at(), streams }
-            };
-            let mut rows: Vec<SelectedRows> = memtables.iter().map(of).collect();
-            let mut tallies = tallied.map(|tallied| tallied.select(&selectors, range));
-            replication.apply(&mut rows, tallies.as_mut());
-            let has_rows = !labels_only && rows.iter().any(|rows| !rows.streams.is_empty());
-            Ok((rows, tallies, (has_rows && !line_filters.is_empty()).then(|| LineFilters::parse(&line_filters))))
-        };
-        let clock = &self.inner.seams.clock;
-        let out_of_time = async {
-            match time_left {
-                Some(time_left) => clock.sleep(time_left).await,
-                None => std::future::pending().await,
-            }
-        };
-        let selected = tokio::select! {
+        let out_of_time = request.time_left.map_or_else(|| std::future::pending().boxed(), |left| self.inner.seams.clock.sleep(left));
+        tokio::select! {
             biased;
-            selected = run_steps(self.inner.seams.cpu.as_ref(), steps, select) => selected,
-            () = out_of_time => return Err(SelectError::TimedOut),
-        };
-        let rows = selected.map_err(|stopped| SelectError::Unavailable(stopped.to_string()))?;
-        let (rows, tallies, filters) = rows.map_err(|error: ParseError| SelectError::Selector(error.to_string()))?;
-        let rows = match filters {
-            Some(filters) => filtered(rows, filters, self.inner.seams.cpu.clone()),
-            None => stream::iter(rows).map(Ok).boxed(),
-        };
-        let objects = objects.into_iter().map(|(name, size, is_stored)| FlushedObject { name, size, is_stored }).collect();
-        let covered = vec![Covered { disk: self.inner.known_as, generations, objects, reaches_back, tallies, copies: None }];
-        Ok(Selected { covered, missing: Vec::new(), rows })
+            selected = self.selected(tenant.clone(), request) => selected,
+            () = out_of_time => Err(SelectError::TimedOut),
+        }
     }
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
@@ -385,7 +383,6 @@ impl Drop for PanicAlarm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::FutureExt;
     use skald_config::Limits;
     use skald_model::TimeRange;
     use skald_model::seam::{CpuPool, Job};

@@ -5,7 +5,7 @@ use parking_lot::RwLock;
 use rustc_hash::FxHashMap;
 use skald_block::RowHasher;
 use skald_logql::exec::Selectors;
-use skald_model::{Generation, Labels, StreamRows, TenantId, TimeRange, Timestamp};
+use skald_model::{Generation, Labels, PairBits, StreamRows, TenantId, TimeRange, Timestamp};
 use skald_rpc::{Tallies, Tally};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ struct State {
     since: Option<Generation>,
     hours: usize,
     /// Streams are shared, so that a reader can match selectors without holding up pushes.
-    tenants: FxHashMap<TenantId, FxHashMap<Labels, Arc<Stream>>>,
+    tenants: FxHashMap<TenantId, FxHashMap<Labels, (PairBits, Arc<Stream>)>>,
 }
 
 #[derive(Clone)]
@@ -73,8 +73,8 @@ impl TallyBook {
         }
         let streams = state.tenants.entry(tenant.clone()).or_default();
         for (labels, pushed) in pushed {
-            let new = || Arc::new(Stream { labels: labels.clone(), hours: Vec::new(), latest: Vec::new() });
-            state.hours += Arc::make_mut(streams.entry(labels.clone()).or_insert_with(new)).add(&pushed, generation, now);
+            let new = || (PairBits::of(labels), Arc::new(Stream { labels: labels.clone(), hours: Vec::new(), latest: Vec::new() }));
+            state.hours += Arc::make_mut(&mut streams.entry(labels.clone()).or_insert_with(new).1).add(&pushed, generation, now);
         }
         if state.hours > self.hours_max {
             *state = State { since: Some(Generation(generation.0 + 1)), ..State::default() };
@@ -85,7 +85,7 @@ impl TallyBook {
     pub(crate) fn sweep(&self, now: Duration) {
         let State { since, hours, tenants } = &mut *self.state.write();
         tenants.retain(|_, streams| {
-            streams.retain(|_, stream| {
+            streams.retain(|_, (_, stream)| {
                 let stream = Arc::make_mut(stream);
                 stream.latest.retain(|pushed| now <= pushed.arrived + LAG);
                 stream.latest.shrink_to_fit();
@@ -100,13 +100,14 @@ impl TallyBook {
     }
 
     /// Take this before looking at the memtables, so that every entry in it is readable.
-    pub(crate) fn snapshot(&self, tenant: &TenantId, now: Duration) -> Option<Snapshot> {
+    pub(crate) fn snapshot(&self, tenant: &TenantId, selectors: &Selectors, now: Duration) -> Option<Snapshot> {
         let state = self.state.read();
-        Some(Snapshot { since: state.since?, streams: state.tenants.get(tenant)?.values().cloned().collect(), now })
+        let candidates = state.tenants.get(tenant)?.values().filter(|(bits, _)| selectors.may_match(*bits));
+        Some(Snapshot { since: state.since?, streams: candidates.map(|(_, stream)| stream.clone()).collect(), now })
     }
 }
 
-/// A tenant's tallies at one moment.
+/// A tenant's tallies at one moment, of at least the streams that some selectors match.
 pub(crate) struct Snapshot {
     since: Generation,
     streams: Vec<Arc<Stream>>,

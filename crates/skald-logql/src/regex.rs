@@ -18,6 +18,7 @@ pub use translate::{WIDE_CLASSES_MAX, capture_groups, capture_names, translate, 
 use ::regex::bytes::{Captures, Match, Regex};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+use regex_syntax::hir::literal::Extractor;
 use regex_syntax::hir::{Hir, HirKind, Look};
 use std::sync::LazyLock;
 
@@ -33,6 +34,9 @@ static PROGRAMS: LazyLock<Cache<String, Program, Size>> = LazyLock::new(|| {
     let options = options.expect("both capacities are set");
     Cache::with_options(options, Size, DefaultHashBuilder::default(), DefaultLifecycle::default())
 });
+/// Limits of [`few_matches`]: the number of texts, and the bytes of a pattern that is looked at.
+const FEW_MATCHES_MAX: usize = 32;
+const FEW_MATCHES_PATTERN_MAX: usize = 2048;
 /// How deep groups may nest; more is "expression nests too deeply".
 const NEST_MAX: u32 = 250;
 
@@ -125,6 +129,13 @@ pub fn captures_in<'a>(regex: &'a Regex, text: &'a str) -> impl Iterator<Item = 
 pub fn parse(pattern: &str, flags: Flags) -> Result<Hir, RegexError> {
     let whole = flags.wrap(&translate(pattern)?);
     regex_syntax::ParserBuilder::new().utf8(false).nest_limit(NEST_MAX).build().parse(&whole).map_err(|err| refused(pattern, &err))
+}
+
+/// A list with every text that `pattern` matches whole, if there is a short one.
+pub(crate) fn few_matches(pattern: &str) -> Option<Vec<String>> {
+    let hir = (pattern.len() <= FEW_MATCHES_PATTERN_MAX).then(|| parse(pattern, Flags::SELECTOR).ok())??;
+    let texts = Extractor::new().limit_total(FEW_MATCHES_MAX).extract(&hir);
+    texts.literals()?.iter().map(|text| String::from_utf8(text.as_bytes().to_vec()).ok().filter(|_| text.is_exact())).collect()
 }
 
 /// Converts an error from Rust's parser on a translated pattern.

@@ -10,6 +10,10 @@ fn tenant() -> TenantId {
     TenantId::parse("t").expect("valid")
 }
 
+fn of_app(app: &str) -> Selectors {
+    Selectors::parse(&[format!("{{app=\"{app}\"}}")]).expect("valid")
+}
+
 /// Each push is a generation.
 struct Replica {
     book: TallyBook,
@@ -35,10 +39,10 @@ impl Replica {
 
 /// The minutes in `range` that a query reads from each replica.
 fn read(replicas: &[Replica], range: TimeRange, now: Duration) -> Vec<Vec<i64>> {
-    let (selectors, mut known) = (Selectors::parse(&["{app=\"a\"}".to_owned()]).expect("valid"), Default::default());
+    let (selectors, mut known) = (of_app("a"), Default::default());
     let read = |replica: &Replica| {
         let mut taken = replica.taken.clone();
-        if let Some(snapshot) = replica.book.snapshot(&tenant(), now) {
+        if let Some(snapshot) = replica.book.snapshot(&tenant(), &selectors, now) {
             let copies = Copies::find(&snapshot.select(&selectors, range), &mut known);
             taken.iter_mut().for_each(|rows| copies.strip(rows));
         }
@@ -46,6 +50,12 @@ fn read(replicas: &[Replica], range: TimeRange, now: Duration) -> Vec<Vec<i64>> 
         times.filter(|at| range.contains(Timestamp(**at))).map(|at| at / MINUTE_NS).collect()
     };
     replicas.iter().map(read).collect()
+}
+
+#[test]
+fn a_snapshot_leaves_out_streams_of_other_labels() {
+    let book = Replica::with(&[&[1]]).book;
+    assert_eq!(["a", "b"].map(|app| book.snapshot(&tenant(), &of_app(app), LAG).map(|taken| taken.stream_count())), [Some(1), Some(0)]);
 }
 
 #[test]
@@ -65,11 +75,11 @@ fn a_push_on_its_way_costs_only_itself_and_a_missed_one_its_hour() {
 fn a_book_is_emptied_by_age_and_by_size() {
     let old = Replica::with(&[&[1]]);
     old.book.sweep(KEPT);
-    assert!(old.book.snapshot(&tenant(), KEPT).is_some());
+    assert!(old.book.snapshot(&tenant(), &of_app("a"), KEPT).is_some());
     old.book.sweep(2 * KEPT);
-    assert!(old.book.snapshot(&tenant(), 2 * KEPT).is_none());
+    assert!(old.book.snapshot(&tenant(), &of_app("a"), 2 * KEPT).is_none());
     let full = Replica::with(&[&(0..=100).map(|hour| 60 * hour).collect::<Vec<_>>()]);
-    assert!(full.book.snapshot(&tenant(), LAG).is_none());
+    assert!(full.book.snapshot(&tenant(), &of_app("a"), LAG).is_none());
 }
 
 proptest! {

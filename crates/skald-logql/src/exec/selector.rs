@@ -2,9 +2,9 @@ use super::pattern;
 use crate::ParseError;
 use crate::ast::{MatchOp, Matcher};
 use crate::parse::read_selector;
-use crate::regex::{Flags, is_kept};
+use crate::regex::{Flags, few_matches, is_kept};
 use regex::bytes::Regex;
-use skald_model::{Labels, quote};
+use skald_model::{Labels, PairBits, quote};
 use std::fmt;
 
 /// The compiled matchers of a stream selector; all must hold.
@@ -87,7 +87,10 @@ impl Selector {
 
 /// Streams that any of several selectors matches.
 #[derive(Debug, Clone)]
-pub struct Selectors(Vec<Selector>);
+pub struct Selectors(Vec<(Selector, Vec<OneOf>)>);
+
+/// A matching stream has one of these pairs.
+type OneOf = Vec<PairBits>;
 
 impl Selectors {
     /// Reads and compiles texts, as [`Selector::parse`] does.
@@ -95,7 +98,11 @@ impl Selectors {
     /// # Errors
     /// If any text is not a valid selector.
     pub fn parse(texts: &[String]) -> Result<Self, ParseError> {
-        texts.iter().map(|text| Selector::parse(text)).collect::<Result<_, _>>().map(Selectors)
+        let with_pairs = |selector: Selector| {
+            let pairs = selector.matchers.iter().filter_map(one_of).collect();
+            (selector, pairs)
+        };
+        texts.iter().map(|text| Selector::parse(text).map(with_pairs)).collect::<Result<_, _>>().map(Selectors)
     }
 
     /// Whether [`Selectors::parse`] is cheap because it has no regular expression to compile.
@@ -106,7 +113,23 @@ impl Selectors {
     }
 
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.0.iter().any(|selector| selector.matches(labels))
+        self.0.iter().any(|(selector, _)| selector.matches(labels))
+    }
+
+    /// False only if [`Selectors::matches`] is false for the labels that `bits` are of.
+    #[inline]
+    pub fn may_match(&self, bits: PairBits) -> bool {
+        self.0.iter().any(|(_, needed)| needed.iter().all(|pairs| pairs.iter().any(|pair| bits.may_have(*pair))))
+    }
+}
+
+/// `None` if the matcher holds for many values, or without the label.
+fn one_of(matcher: &Matcher) -> Option<OneOf> {
+    let pair = |value: &String| (!value.is_empty()).then(|| PairBits::of_pair(&matcher.name, value));
+    match matcher.op {
+        MatchOp::Equal => Some(vec![pair(&matcher.value)?]),
+        MatchOp::Regex => few_matches(&matcher.value)?.iter().map(pair).collect(),
+        MatchOp::NotEqual | MatchOp::NotRegex => None,
     }
 }
 
@@ -122,6 +145,34 @@ mod tests {
         assert_eq!(rest.matchers(), &matchers[1..]);
         assert!(rest.matches(&Labels::from_pairs([("a", "no"), ("b", "y"), ("c", "zz")]).expect("distinct")));
         assert!(!rest.matches(&Labels::from_pairs([("b", "y"), ("c", "x")]).expect("distinct")));
+    }
+
+    fn of_matcher(op: &str, value: &str) -> Option<Selectors> {
+        Selectors::parse(&[format!("{{app{op}`{value}`}}")]).ok()
+    }
+
+    #[test]
+    fn values_and_short_lists_of_them_rule_out_streams_by_their_bits() {
+        let other = PairBits::of(&Labels::from_pairs([("app", "other"), ("job", "api")]).expect("distinct"));
+        let rules_out = |op, value| !of_matcher(op, value).expect("valid").may_match(other);
+        assert!(rules_out("=", "api") && rules_out("=~", "api|web") && rules_out("=~", r"(api|web)\.v[12]"));
+        assert!(!(rules_out("=~", "api|") || rules_out("=~", "api.*") || rules_out("=", "") || rules_out("!=", "other")));
+    }
+
+    proptest::proptest! {
+        #![proptest_config(skald_testkit::property(1024))]
+
+        #[test]
+        fn bits_never_rule_out_a_stream_that_matches(
+            op in "=|=~|!=|!~",
+            pattern in r"(a|b|é|ab|\||\||\?|\*|\.|\^|\$|\\b|\(\?i\)|\[ab\]|\(a\|ab\)|\{2\}|\{1,12\}){0,5}",
+        ) {
+            let Some(selectors) = of_matcher(&op, &pattern) else { return Ok(()) };
+            for value in ["", "a", "b", "A", "é", "É", "aa", "ab", "ba", "bb", "aB", "aab", "aba", "abb", "aaaaaaaaaaaa", &pattern] {
+                let labels = Labels::from_pairs([("app", value)]).expect("one name");
+                proptest::prop_assert!(!selectors.matches(&labels) || selectors.may_match(PairBits::of(&labels)), "{:?}", value);
+            }
+        }
     }
 
     #[test]
