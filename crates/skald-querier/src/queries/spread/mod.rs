@@ -16,7 +16,8 @@ use crate::request::stats::QueryStats;
 use crate::sources::unit::Unit;
 use futures::future::{try_join, try_join_all};
 use futures::{StreamExt, stream};
-use skald_logql::exec::LeafState;
+use skald_block::Codec;
+use skald_logql::exec::{LeafState, Reduction};
 use skald_rpc::{CountedFragment, Fragment, FragmentCounter, FragmentQuery, FragmentRun};
 use skald_store::DataObject;
 use std::collections::BTreeMap;
@@ -69,7 +70,7 @@ impl Spread<'_> {
         let Some(origin) = self.origin.filter(|_| peers.len() > 1 && reader.work.profiler().is_none()) else {
             return reader.read(units, reading, self.counting.clone(), outcome).await;
         };
-        let (own, shares) = self.share_out(units, &peers);
+        let (own, shares) = self.share_out(units, &reading, &peers);
         let asked = peers.iter().zip(shares).filter(|(_, shares)| !shares.is_empty());
         let asked =
             asked.filter_map(|(peer, shares)| Some(self.ask(&peer.name, peer.counter.clone()?, origin, shares))).collect::<Vec<_>>();
@@ -88,8 +89,8 @@ impl Spread<'_> {
     }
 
     /// Splits `units` into local ones and each peer's shares.
-    fn share_out(&self, units: Vec<Unit>, peers: &[Peer]) -> (Vec<Unit>, Vec<Vec<Share>>) {
-        let (least, needs) = (self.querier.config().querier.fragment_min_size.0, self.counting.leaf().needs());
+    fn share_out(&self, units: Vec<Unit>, reading: &Reading, peers: &[Peer]) -> (Vec<Unit>, Vec<Vec<Share>>) {
+        let least = self.querier.config().querier.fragment_min_size.0;
         let (mut own, mut by_object) = (Vec::new(), BTreeMap::<u64, Share>::new());
         for unit in units {
             let Unit::Block { block, .. } = &unit else {
@@ -100,7 +101,7 @@ impl Spread<'_> {
         }
         let mut shares = vec![Vec::new(); peers.len()];
         for (object, units) in by_object.into_values() {
-            let pays = units.iter().map(|unit| unit.weight(needs)).sum::<u64>() >= least && !object.is_queued();
+            let pays = units.iter().map(|unit| decoded_bytes(unit, reading)).sum::<u64>() >= least && !object.is_queued();
             let seed = xxh3_64(object.path.as_bytes());
             match (0..peers.len()).max_by_key(|at| xxh3_64_with_seed(peers[*at].name.as_bytes(), seed)) {
                 Some(at) if pays && peers[at].counter.is_some() => shares[at].push((object, units)),
@@ -167,6 +168,18 @@ impl Spread<'_> {
             object_size: object.size,
             runs: sent,
         }
+    }
+}
+
+/// Of columnar lines a query on fields decodes only a few columns, for which the stored size of the lines is a fair guess. Sending the
+/// series that it makes could easily take longer than that.
+fn decoded_bytes(unit: &Unit, reading: &Reading) -> u64 {
+    match (unit, &reading.reduction) {
+        (Unit::Block { block, .. }, Reduction::Fields(_)) => {
+            let extents = block.entry().frames.iter().map(|frame| &frame.extent);
+            extents.map(|lines| u64::from(if lines.codec == Codec::Columnar { lines.stored_len } else { lines.raw_len })).sum()
+        }
+        _ => unit.weight(&reading.needs),
     }
 }
 

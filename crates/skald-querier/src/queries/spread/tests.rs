@@ -3,6 +3,7 @@ use crate::request::caller::QueryTags;
 use crate::testing::{World, tenant};
 use crate::{AnswerData, QueryRequest};
 use futures::executor::block_on;
+use skald_block::WriterOptions;
 use skald_config::{ByteSize, Config, Limits};
 use skald_model::Timestamp;
 use skald_rpc::FragmentError;
@@ -68,6 +69,30 @@ fn little_work_stays_where_it_is_asked_for() {
     let (this, other) = (world(1000), world(0));
     answers(&beside(&this, other.querier.clone()));
     assert_eq!(other.store.take_reads(), []);
+}
+
+#[test]
+fn a_few_columns_of_an_object_are_less_work_than_its_lines() {
+    let columnar = || {
+        let mut config = Config::default();
+        config.querier.fragment_min_size = ByteSize(5000);
+        let mut world = World::new(config, Limits::default());
+        let lines: Vec<String> = (0..200).map(|at| format!(r#"{{"kind":{},"msg":"the request was completed"}}"#, at % 3)).collect();
+        for object in 0..12 {
+            let entries: Vec<(i64, &str)> = lines.iter().zip(200 * object..).map(|(line, at)| (at, line.as_str())).collect();
+            world.store_with(&tenant("t"), &[(labels(&[("app", "a")]), rows(&entries))], WriterOptions::dense());
+        }
+        world
+    };
+    let is_spread = |stages: &str| {
+        let (this, at) = (columnar(), Timestamp::from_secs(1));
+        let text = format!(r#"sum by (kind) (count_over_time({{app="a"}} {stages} [1m]))"#);
+        let request = QueryRequest { text, start: at, end: at, step: None, interval: Duration::ZERO, limit: 1, forward: true };
+        let querier = beside(&this, columnar().querier);
+        block_on(querier.query(&querier.caller(vec![tenant("t")], QueryTags::default()), request)).expect("it is answered");
+        querier.metrics().fragments_spread.get() > 0
+    };
+    assert_eq!(["| json", "| regexp `(?P<kind>[0-9])`"].map(is_spread), [false, true]);
 }
 
 /// Modifies outgoing fragments and returned states.
