@@ -2,16 +2,19 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a command for people, which looks at a process")]
 
 use clap::Parser;
-use integration_tests::{Client, memory_mib, now_ns};
+use integration_tests::{Client, form, memory_mib, now_ns};
 use std::error::Error;
 use std::fmt::Write;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Streams of one push.
 const BATCH: usize = 1000;
+/// Selects a few streams of the first push.
+const FEW_STREAMS: &str = r#"{app="application-0", shard="0"}"#;
+const RUNS: usize = 21;
 
-/// Pushes one entry to each of many streams, has them flushed, and prints the resident memory of the server's process on the way.
+/// Pushes one entry to each of many streams, times a query for a few, has them flushed, and prints the resident memory of the server's process on the way.
 ///
 /// A stream has eight labels, about 170 bytes; 40 % of the streams have a pod of their own.
 #[derive(Debug, Parser)]
@@ -57,11 +60,26 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
         }
     }
     println!("{} streams pushed: {} MiB", args.streams, memory_mib(args.pid, "VmRSS")?);
+    println!("{FEW_STREAMS} before the flush: {:.1?}", median_time(&client)?);
     client.call("POST", "/flush", &[], &[])?;
     println!("flushed: {} MiB", memory_mib(args.pid, "VmRSS")?);
     std::thread::sleep(Duration::from_secs(args.rest));
     println!("idle for {} s: {} MiB", args.rest, memory_mib(args.pid, "VmRSS")?);
     Ok(())
+}
+
+fn median_time(client: &Client) -> Result<Duration, Box<dyn Error>> {
+    let (path, mut times) = (format!("/loki/api/v1/query_range?{}", form(&[("query", FEW_STREAMS)])), Vec::new());
+    for _ in 0..RUNS {
+        let begun = Instant::now();
+        let answer = client.call("GET", &path, &[("X-Scope-OrgID", "tenant-0")], &[])?;
+        times.push(begun.elapsed());
+        if answer.status != 200 {
+            return Err(format!("query refused with {}: {}", answer.status, answer.text()).into());
+        }
+    }
+    times.sort();
+    Ok(times[RUNS / 2])
 }
 
 fn push(streams: std::ops::Range<usize>, now: i64) -> String {

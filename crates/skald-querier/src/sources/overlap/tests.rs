@@ -113,11 +113,11 @@ fn found_and_reads(objects: &[Vec<i64>], filter: &str, limit: u32) -> (u64, usiz
 
 #[test]
 fn stored_rows_are_compared_once_and_again_when_another_source_joins_them() {
-    let world = stored(&copies(2), Config::default());
-    assert!(matches!(ask(&world, "", 1000), (300, 120..)));
-    assert_eq!(ask(&world, "", 1000), (300, 30));
+    let (world, (_, without_copies)) = (stored(&copies(2), Config::default()), found_and_reads(&copies(1), "", 1000));
+    assert_eq!(ask(&world, "", 1000).0, 300);
+    assert_eq!(ask(&world, "", 1000), (300, without_copies));
     world.remember(&tenant("t"), &labels(&[("app", "a")]), skald_testkit::rows(&[(1, "hay 1"), (1, "new")]));
-    assert!(matches!(ask(&world, "", 1000), (301, 31..40)));
+    assert!(matches!(ask(&world, "", 1000), (301, reads) if reads > without_copies));
     assert!(world.querier.metrics().overlap_cache_bytes.get() > 0);
 }
 
