@@ -6,8 +6,8 @@ use skald_model::{Column, Rows};
 
 /// Decodes stored columns. Holds a decompression context, so reuse it.
 ///
-/// Each method takes exactly the bytes of an extent from the directory, verifies them first, and allocates no more than the size that the
-/// directory declares.
+/// Each method takes exactly the bytes of an extent from the directory, verifies them first unless [`PartBytes`] says that this was done,
+/// and allocates no more than the size that the directory declares.
 pub struct Decoder {
     unpacker: Unpacker,
 }
