@@ -168,10 +168,10 @@ impl Run {
     /// A panel of a dashboard at some time. Windows of one instant may be any: they have their states in common.
     fn question(&self) -> QueryRequest {
         let (query, step) = &self.panels[self.random.below(PANELS) as usize];
-        let windows = ["[60s]", "[5m]", "[60s] offset 30s", "[5m] offset 4m", "[60s] offset -1m", "[7s]", "[1h]", "[20m]"];
+        let windows = ["[60s]", "[5m]", "[60s] offset 30s", "[5m] offset 4m", "[60s] offset -1m", "[7s]", "[1h]", "[20m]", "[2d]"];
         let windows = if step.is_some() { &windows[..5] } else { &windows };
         let end = BASE / SECOND + self.now - one_of(&self.random, &[0, 0, 0, 13, 120, 700]);
-        let start = end - one_of(&self.random, &[0, 60, 600, 1800, 7200]);
+        let start = end - one_of(&self.random, &[0, 60, 600, 1800, 7200, 100_000]);
         QueryRequest {
             text: query.replace("$W", one_of(&self.random, windows)),
             start: Timestamp::from_secs(if step.is_some() { start } else { end }),

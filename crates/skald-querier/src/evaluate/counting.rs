@@ -38,16 +38,16 @@ struct Part {
 }
 
 impl Counting {
-    /// Counts everything that needs no reads and removes it from `sources`.
+    /// Counts everything that needs no reads and removes it from `sources`. `before` has the counts of other days.
     pub(crate) fn begin(
         leaf: Arc<RangeLeaf>,
+        before: LeafState,
         shelf: Option<Shelf>,
         mut sources: Sources,
         work: &Work,
     ) -> Result<(Self, Sources, QueryStats), QueryError> {
         let mut stats = QueryStats::default();
-        let mut states =
-            States { rest: LeafState::new(leaf.clone()), parts: Vec::new(), places: vec![Counts::Rest; sources.objects.len()] };
+        let mut states = States { rest: before, parts: Vec::new(), places: vec![Counts::Rest; sources.objects.len()] };
         let mut parts = Vec::new();
         if let Some(shelf) = &shelf {
             let (known, of_cache) = shelf.look_up(&sources);

@@ -82,9 +82,9 @@ impl<E: Evaluation> Shared<E> {
 
     /// Takes the outcome and the states that belong to no part. Call this after all jobs have finished.
     pub(super) fn take_result(&self) -> (Vec<E::State>, Outcome) {
-        // The states stay charged to the budget until the request ends.
-        self.work.keep(std::mem::replace(&mut *self.held.lock(), self.work.budget().hold_nothing()));
-        (std::mem::take(&mut *self.states.lock()), std::mem::take(&mut *self.outcome.lock()))
+        let mut outcome = std::mem::take(&mut *self.outcome.lock());
+        outcome.held.push(std::mem::replace(&mut *self.held.lock(), self.work.budget().hold_nothing()));
+        (std::mem::take(&mut *self.states.lock()), outcome)
     }
 
     pub(super) fn needs(&self) -> &Needs {

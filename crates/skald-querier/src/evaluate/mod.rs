@@ -12,6 +12,7 @@ mod read;
 pub(crate) mod state;
 pub(crate) mod thin;
 
+use crate::request::budget::Held;
 use crate::request::stats::QueryStats;
 use crate::sources::Sources;
 use skald_logql::exec::{Needs, Pipeline, Probe, Reduction};
@@ -21,6 +22,8 @@ use skald_logql::exec::{Needs, Pipeline, Probe, Reduction};
 pub(crate) struct Outcome {
     pub(crate) stats: QueryStats,
     pub(crate) warnings: Vec<String>,
+    /// Memory of the states.
+    pub(crate) held: Vec<Held>,
 }
 
 /// How units are to be read.

@@ -30,7 +30,8 @@ const JOB_HOLDS: u64 = 8;
 const FETCHES_MAX: usize = 8;
 
 impl Reader {
-    /// Evaluates `units` in order, several at a time. Returns the states for the caller to merge.
+    /// Evaluates `units` in order, several at a time. Returns the states for the caller to merge. They stay charged to the
+    /// budget until the request ends.
     ///
     /// A block that cannot be read is left out, with a warning.
     pub(crate) async fn evaluate<S: State>(
@@ -40,7 +41,9 @@ impl Reader {
         new_state: impl Fn() -> S + Send + Sync + 'static,
     ) -> Result<(Vec<S>, Outcome), QueryError> {
         let (units, outcome) = self.skip(units, &reading);
-        self.read(units, reading, Arc::new(Together(new_state)), outcome).await
+        let (states, mut outcome) = self.read(units, reading, Arc::new(Together(new_state)), outcome).await?;
+        outcome.held.drain(..).for_each(|held| self.work.keep(held));
+        Ok((states, outcome))
     }
 
     /// The units that may have a match.

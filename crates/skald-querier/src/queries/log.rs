@@ -3,9 +3,10 @@
 use crate::evaluate::first;
 use crate::evaluate::state::State;
 use crate::evaluate::thin::thin;
-use crate::evaluate::{Laziness, Reading};
+use crate::evaluate::{Laziness, Outcome, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
+use crate::queries::scan::Scan;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
@@ -13,7 +14,7 @@ use crate::request::stats::QueryStats;
 use crate::request::work::Work;
 use crate::sources::unit::{Unit, units};
 use crate::sources::{Sources, StreamSources};
-use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
+use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats, Thinning};
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::Timestamp;
 use std::sync::Arc;
@@ -21,42 +22,36 @@ use std::sync::Arc;
 /// Bytes of collected entries that are merged in a step.
 const BYTES_PER_STEP: usize = 16;
 
+/// A state that keeps the first entries in query direction.
+pub(crate) trait Entries: State {
+    /// Adds the entries of a state that has seen other rows.
+    fn merge(&mut self, other: Self);
+}
+
+/// The entries, with the warnings and stats of reading them.
+type Collected<S> = (S, Vec<String>, QueryStats);
+
 impl Querier {
     pub(crate) async fn log(&self, caller: &Caller, plan: Arc<LogPlan>) -> Result<Answer, QueryError> {
         let profiler = caller.work().profiler();
         profiler.iter().for_each(|profiler| profiler.begin_leaf());
-        let (mut collector, states, warnings, mut stats) = self.collect(caller, plan).await?;
-        let steps = states.iter().map(State::heap_bytes).sum::<usize>() / BYTES_PER_STEP;
-        let (work, of_leaf) = (caller.work().clone(), stats.clone());
-        let merge = move || {
-            let timer = work.time(Step::Merge);
-            for state in states {
-                work.check()?;
-                collector.merge(state.collector);
-            }
-            drop(timer);
-            if let Some(profiler) = work.profiler() {
-                profiler.end_leaf(&of_leaf, &QueryStats::default(), collector.profile());
-            }
-            Ok(collector.finish())
+        let (LogState { collector, .. }, warnings, mut stats) = match plan.thinning() {
+            None => self.read_log(caller, plan.clone(), LogState::of(plan.clone())).await?,
+            Some(thinning) => self.read_thinned(caller, &plan, thinning).await?,
         };
-        let entries = caller.work().steps(steps, merge).await?;
+        profiler.iter().for_each(|profiler| profiler.end_leaf(&stats, &QueryStats::default(), collector.profile()));
+        let entries = caller.work().steps(collector.heap_bytes() / BYTES_PER_STEP, move || Ok(collector.finish())).await?;
         stats.entries_returned = entries.len() as u64;
         Ok(Answer { data: AnswerData::Entries(entries), warnings, stats })
     }
 
-    /// Returns an empty collector, and the states to merge into it.
-    async fn collect(
+    /// Reads a query with an interval: first the times, then the entries at those that are chosen.
+    async fn read_thinned(
         &self,
         caller: &Caller,
-        plan: Arc<LogPlan>,
-    ) -> Result<(LogCollector, Vec<LogState>, Vec<String>, QueryStats), QueryError> {
-        let new_state =
-            |plan: Arc<LogPlan>| move || LogState { collector: plan.collector(), forward: plan.direction() == Direction::Forward };
-        let Some(thinning) = plan.thinning() else {
-            let (states, warnings, stats) = self.read_log(caller, plan.clone(), new_state(plan.clone())).await?;
-            return Ok((plan.collector(), states, warnings, stats));
-        };
+        plan: &Arc<LogPlan>,
+        thinning: &Arc<Thinning>,
+    ) -> Result<Collected<LogState>, QueryError> {
         let (reader, sources) = (self.reader(caller), self.sources(caller, plan.clone(), plan.range()).await?);
         let (mut units, sources) = in_order(caller.work(), sources, plan.direction()).await?;
         let (times, thinned) = thin(&reader, thinning, &units, plan.direction()).await?;
@@ -65,49 +60,85 @@ impl Querier {
             let (min, max) = unit.time_span();
             plan.wants_between(min, max)
         });
-        let (states, mut outcome) = reader.evaluate(units, reading(&plan), new_state(plan.clone())).await?;
+        let new_state = LogState::of(plan.clone());
+        let (states, mut outcome) = reader.evaluate(units, reading(&plan), new_state.clone()).await?;
         outcome.warnings.extend(thinned.warnings);
         outcome.stats.add(&thinned.stats);
         let (warnings, stats) = outcome.joined(sources);
-        Ok((plan.collector(), states, warnings, stats))
+        Ok((merged(caller.work(), new_state(), states).await?, warnings, stats))
     }
 
-    /// Reads the rows of a log query in its direction, until the states are settled.
-    pub(crate) async fn read_log<S: State>(
+    /// Reads the rows of a log query in its direction, until the entries are settled.
+    pub(crate) async fn read_log<S: Entries>(
         &self,
         caller: &Caller,
         plan: Arc<LogPlan>,
         new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
-    ) -> Result<(Vec<S>, Vec<String>, QueryStats), QueryError> {
-        let mut first = if plan.takes_first_entries() { self.first_sources(caller, &plan).await? } else { None };
+    ) -> Result<Collected<S>, QueryError> {
+        let mut cuts = plan.takes_first_entries();
         loop {
-            let (sources, is_cut) = match first.take() {
-                Some(first) => first,
-                None => (self.sources(caller, plan.clone(), plan.range()).await?, false),
-            };
-            let (units, sources) = in_order(caller.work(), sources, plan.direction()).await?;
-            let (states, outcome) = self.reader(caller).evaluate(units, reading(&plan), new_state.clone()).await?;
-            // Later entries take the place of unreadable ones.
-            if !is_cut || outcome.stats.unreadable == 0 {
-                let (warnings, stats) = outcome.joined(sources);
-                return Ok((states, warnings, stats));
+            match self.read_days(caller, &plan, new_state.clone(), cuts).await? {
+                Some(collected) => return Ok(collected),
+                None => cuts = false,
             }
         }
     }
 
-    /// The sources of the first entries up to the limit, and whether there may be more. `None` if too many of the first rows turn out to be
-    /// duplicates or deleted.
-    async fn first_sources(&self, caller: &Caller, plan: &Arc<LogPlan>) -> Result<Option<(Sources, bool)>, QueryError> {
-        let cut = |mut sources: Sources, cut: fn(&mut [StreamSources], &LogPlan) -> Option<Timestamp>| {
-            let (plan, steps) = (plan.clone(), StreamSources::steps(&sources.streams));
-            caller.work().steps(steps, move || Ok((cut(&mut sources.streams, &plan), sources)))
-        };
-        let (sources, in_force) = self.raw_sources(caller, plan.clone(), plan.range()).await?;
-        let (guess, sources) = cut(sources, first::cut_loosely).await?;
-        let (last, sources) = cut(self.mask(caller, plan.range(), (sources, in_force)).await?, first::cut).await?;
-        let is_within = |guess| last.is_some_and(|last| if plan.direction() == Direction::Forward { last <= guess } else { last >= guess });
-        Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))
+    /// If it `cuts`, runs beyond the limit are not read, and the result is `None` if some are needed after all.
+    async fn read_days<S: Entries>(
+        &self,
+        caller: &Caller,
+        plan: &Arc<LogPlan>,
+        new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
+        cuts: bool,
+    ) -> Result<Option<Collected<S>>, QueryError> {
+        let (reader, work) = (self.reader(caller), caller.work());
+        let mut scan = self.scan(caller, plan.clone(), plan.range(), plan.direction()).await?;
+        let (mut entries, mut all) = (new_state(), Outcome::default());
+        loop {
+            let batch = if cuts { first_sources(work, &mut scan, plan).await? } else { Some((scan.next().await?, false)) };
+            let Some((sources, is_cut)) = batch else { return Ok(None) };
+            let (units, sources) = in_order(work, sources, plan.direction()).await?;
+            let (states, outcome) = reader.evaluate(units, reading(plan), new_state.clone()).await?;
+            // Later entries take the place of unreadable ones.
+            if is_cut && outcome.stats.unreadable > 0 {
+                return Ok(None);
+            }
+            entries = merged(work, entries, states).await?;
+            all.warnings.extend(outcome.warnings);
+            all.stats.add(&outcome.stats);
+            (all.warnings, all.stats) = std::mem::take(&mut all).joined(sources);
+            if scan.left().is_none_or(|(min, max)| entries.is_settled(min, max)) {
+                return Ok(Some((entries, all.warnings, all.stats)));
+            }
+        }
     }
+}
+
+/// The sources of the next batch's first entries up to the limit, and whether it may have more. `None` if too many of the first rows turn
+/// out to be duplicates or deleted.
+async fn first_sources(work: &Work, scan: &mut Scan<'_>, plan: &Arc<LogPlan>) -> Result<Option<(Sources, bool)>, QueryError> {
+    let cut = |mut sources: Sources, cut: fn(&mut [StreamSources], &LogPlan) -> Option<Timestamp>| {
+        let (plan, steps) = (plan.clone(), StreamSources::steps(&sources.streams));
+        work.steps(steps, move || Ok((cut(&mut sources.streams, &plan), sources)))
+    };
+    let (guess, sources) = cut(scan.next_raw().await?, first::cut_loosely).await?;
+    let (last, sources) = cut(scan.mask(sources).await?, first::cut).await?;
+    let is_within = |guess| last.is_some_and(|last| if plan.direction() == Direction::Forward { last <= guess } else { last >= guess });
+    Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))
+}
+
+async fn merged<S: Entries>(work: &Work, mut all: S, states: Vec<S>) -> Result<S, QueryError> {
+    let (steps, of_merge) = (states.iter().map(State::heap_bytes).sum::<usize>() / BYTES_PER_STEP, work.clone());
+    let merge = move || {
+        let _timer = of_merge.time(Step::Merge);
+        for state in states {
+            of_merge.check()?;
+            all.merge(state);
+        }
+        Ok(all)
+    };
+    work.steps(steps, merge).await
 }
 
 /// Moves the runs of `sources` to units, in query order.
@@ -136,6 +167,19 @@ fn reading(plan: &LogPlan) -> Reading {
 struct LogState {
     collector: LogCollector,
     forward: bool,
+}
+
+impl LogState {
+    /// A source of empty states.
+    fn of(plan: Arc<LogPlan>) -> impl Fn() -> Self + Clone {
+        move || LogState { collector: plan.collector(), forward: plan.direction() == Direction::Forward }
+    }
+}
+
+impl Entries for LogState {
+    fn merge(&mut self, other: Self) {
+        self.collector.merge(other.collector);
+    }
 }
 
 impl State for LogState {

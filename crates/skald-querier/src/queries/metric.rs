@@ -5,16 +5,18 @@ use crate::evaluate::state::State;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
+use crate::queries::scan::Scan;
 use crate::queries::spread::Spread;
+use crate::request::budget::Held;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
-use crate::sources::StreamSources;
 use crate::sources::cache::Shelf;
 use crate::sources::unit::units;
+use crate::sources::{Sources, StreamSources};
 use skald_logql::exec::{LeafState, MetricResult, RangeLeaf};
-use skald_logql::plan::MetricPlan;
+use skald_logql::plan::{Direction, MetricPlan};
 use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 
@@ -68,16 +70,64 @@ impl Querier {
         leaf: &Arc<RangeLeaf>,
         origin: Option<(&FragmentQuery, u32)>,
     ) -> Result<(LeafState, Vec<String>, QueryStats), QueryError> {
-        let profiler = caller.work().profiler();
-        profiler.iter().for_each(|profiler| profiler.begin_leaf());
-        let sources = self.sources(caller, leaf.clone(), leaf.fetch()).await?;
-        let reader = self.reader(caller);
-        let shelf = Shelf::of(self.cache(), &reader.catalog, caller, leaf);
-        let (of_leaf, work) = (leaf.clone(), caller.work().clone());
+        let work = caller.work();
+        work.profiler().iter().for_each(|profiler| profiler.begin_leaf());
+        // Newest first, to let go of the chunks in memory soon.
+        let mut scan = self.scan(caller, leaf.clone(), leaf.fetch(), Direction::Backward).await?;
+        let mut counted = self.cached_days(caller, leaf, &mut scan).await?;
+        loop {
+            let sources = scan.next().await?;
+            counted = self.count(caller, leaf, origin, sources, counted).await?;
+            if scan.left().is_none() {
+                break;
+            }
+        }
+        let Counted { state, held, warnings, stats, unread } = counted;
+        work.keep(held);
+        work.profiler().iter().for_each(|profiler| profiler.end_leaf(&stats, &unread, state.profile()));
+        Ok((state, warnings, stats))
+    }
+
+    fn shelf(&self, caller: &Caller, leaf: &RangeLeaf) -> Option<Shelf> {
+        Shelf::of(self.cache(), &self.reader(caller).catalog, caller, leaf)
+    }
+
+    /// Counts the days that are wholly in the result cache, and removes them from `scan`.
+    async fn cached_days(&self, caller: &Caller, leaf: &Arc<RangeLeaf>, scan: &mut Scan<'_>) -> Result<Counted, QueryError> {
+        let (mut parts, mut stats) = (Vec::new(), QueryStats::default());
+        if let Some(shelf) = self.shelf(caller, leaf) {
+            scan.skip(|day| shelf.look_up_day(day, &mut stats.cache).map(|of_day| parts.extend(of_day)).is_some());
+        }
+        let (mut state, work) = (LeafState::new(leaf.clone()), caller.work().clone());
+        let steps = stats.cache.received_bytes as usize / BYTES_PER_STEP;
+        let add = move || {
+            let mut held = work.budget().hold_nothing();
+            for part in parts {
+                work.check()?;
+                state.add_partial(&part)?;
+                held.resize(state.heap_bytes() as u64)?;
+            }
+            Ok(Counted { state, held, warnings: Vec::new(), stats, unread: QueryStats::default() })
+        };
+        caller.work().steps(steps, add).await
+    }
+
+    /// Adds one batch of sources.
+    async fn count(
+        &self,
+        caller: &Caller,
+        leaf: &Arc<RangeLeaf>,
+        origin: Option<(&FragmentQuery, u32)>,
+        sources: Sources,
+        before: Counted,
+    ) -> Result<Counted, QueryError> {
+        let Counted { state, held, mut warnings, mut stats, mut unread } = before;
+        let (of_leaf, shelf, work) = (leaf.clone(), self.shelf(caller, leaf), caller.work().clone());
         let steps = StreamSources::steps(&sources.streams);
         let begin = move || {
             let _timer = work.time(Step::Directory);
-            let (counting, mut sources, stats) = Counting::begin(of_leaf, shelf, sources, &work)?;
+            drop(held);
+            let (counting, mut sources, stats) = Counting::begin(of_leaf, state, shelf, sources, &work)?;
             // The first units to be read take over the counts obtained without reading. Check now that they fit the budget.
             work.budget().hold(counting.heap_bytes())?;
             let units = units(&mut sources);
@@ -87,22 +137,30 @@ impl Querier {
         let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
         let counting = Arc::new(counting);
         let (states, outcome) = Spread { querier: self, caller, origin, counting: &counting }.read(units, reading).await?;
-        let held = counting.heap_bytes() as usize + states.iter().map(State::heap_bytes).sum::<usize>();
-        let (work, steps) = (caller.work().clone(), held / BYTES_PER_STEP);
+        let bytes = counting.heap_bytes() as usize + states.iter().map(State::heap_bytes).sum::<usize>();
+        let work = caller.work().clone();
         let finish = move || {
             let _timer = work.time(Step::Merge);
-            let nothing_read = states.is_empty();
             let (state, kept) = counting.finish(states)?;
-            if nothing_read {
-                work.keep(work.budget().hold(state.heap_bytes() as u64)?);
-            }
-            Ok((state, kept))
+            let (more_warnings, more_stats) = outcome.joined(sources);
+            warnings.extend(more_warnings);
+            stats.add(&more_stats);
+            stats.add(&counted);
+            stats.cache.add(&kept);
+            unread.add(&counted);
+            Ok(Counted { held: work.budget().hold(state.heap_bytes() as u64)?, state, warnings, stats, unread })
         };
-        let (state, kept) = caller.work().steps(steps, finish).await?;
-        let (warnings, mut stats) = outcome.joined(sources);
-        stats.add(&counted);
-        stats.cache.add(&kept);
-        profiler.iter().for_each(|profiler| profiler.end_leaf(&stats, &counted, state.profile()));
-        Ok((state, warnings, stats))
+        caller.work().steps(bytes / BYTES_PER_STEP, finish).await
     }
+}
+
+/// A leaf's result over the days so far.
+struct Counted {
+    state: LeafState,
+    /// Memory of the state.
+    held: Held,
+    warnings: Vec<String>,
+    stats: QueryStats,
+    /// The part of `stats` that came from directories or the cache.
+    unread: QueryStats,
 }

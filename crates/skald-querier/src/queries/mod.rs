@@ -8,6 +8,7 @@ mod metric;
 pub(crate) mod patterns;
 pub(crate) mod querier;
 mod query;
+mod scan;
 pub(crate) mod spread;
 pub(crate) mod survey;
 pub(crate) mod tail;

@@ -1,6 +1,5 @@
 //! The querier: takes a checked request, gathers sources, evaluates, merges.
 
-use crate::evaluate::deleted;
 use crate::metrics::Metrics;
 use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
@@ -9,30 +8,22 @@ use crate::request::caller::{Caller, QueryTags};
 use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::lanes::Lanes;
-use crate::request::profile::Step;
 use crate::request::queue::{Queue, QueueBounds};
 use crate::request::record::Record;
 use crate::request::work::Work;
-use crate::sources::Sources;
 use crate::sources::cache::ResultCache;
-use crate::sources::copies;
-use crate::sources::gather;
-use crate::sources::overlap::{self, KnownOverlaps};
+use crate::sources::overlap::KnownOverlaps;
 use crate::sources::reader::Reader;
-use crate::sources::wanted::Wanted;
 use skald_config::{Config, TenantLimits};
-use skald_deletes::{Deletes, InForce};
+use skald_deletes::Deletes;
 use skald_logql::plan::Rewrites;
 use skald_model::seam::{Clock, Seams};
-use skald_model::{TenantId, TimeRange, Timestamp};
+use skald_model::{TenantId, Timestamp};
 use skald_rpc::Ingester;
 use skald_store::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-
-/// Sources, and the deletes that were in force before they were gathered.
-pub(crate) type RawSources = (Sources, Arc<InForce>);
 
 /// Queued queries may use the memory limit of running queries divided by this.
 const WAITING_SHARE: u64 = 4;
@@ -219,46 +210,6 @@ impl Querier {
         unless_finished.finished();
         Ok(result)
     }
-
-    /// Gathers a query's sources, with duplicate and deleted entries masked.
-    pub(crate) async fn sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<Sources, QueryError> {
-        let sources = self.raw_sources(caller, wanted, range).await?;
-        self.mask(caller, range, sources).await
-    }
-
-    /// The first half of [`Querier::sources`]: it reads no blocks, so rows may be deleted or come twice.
-    pub(crate) async fn raw_sources(&self, caller: &Caller, wanted: Arc<dyn Wanted>, range: TimeRange) -> Result<RawSources, QueryError> {
-        let mut in_force = self.inner.deletes.in_force().await?;
-        if checks::is_hidden(wanted.selector(), caller) {
-            return Ok((Sources::default(), in_force));
-        }
-        let reader = self.reader(caller);
-        let timer = caller.work().time(Step::Index);
-        let mut is_first = true;
-        let sources = loop {
-            in_force.check(caller.tenants(), range)?;
-            let sources = gather::gather(self.ingester(), &reader, caller.tenants(), wanted.clone(), range).await?;
-            // The ingesters may have reported a delete that was accepted before this query began.
-            if !(std::mem::take(&mut is_first) && self.inner.deletes.is_outdated(&in_force)) {
-                break sources;
-            }
-            in_force = self.inner.deletes.in_force().await?;
-        };
-        let sources = copies::leave_out(&reader, sources).await?;
-        drop(timer);
-        if let Some(profiler) = caller.work().profiler() {
-            profiler.found(&sources.profile());
-        }
-        checks::bytes(caller.limits(), || sources.line_bytes(range))?;
-        Ok((sources.drop_ruled_out(caller.work()).await?, in_force))
-    }
-
-    /// The second half: masks duplicates and deleted rows.
-    pub(crate) async fn mask(&self, caller: &Caller, range: TimeRange, (sources, in_force): RawSources) -> Result<Sources, QueryError> {
-        let (reader, _timer) = (self.reader(caller), caller.work().time(Step::Overlap));
-        let sources = overlap::drop_duplicates(&reader, sources).await?;
-        deleted::leave_out(&reader, caller.tenants(), range, &in_force, sources).await
-    }
 }
 
 #[cfg(test)]
@@ -267,6 +218,7 @@ mod tests {
     use futures::FutureExt;
     use skald_config::Limits;
     use skald_logql::exec::Selector;
+    use skald_model::TimeRange;
 
     #[test]
     fn a_question_for_series_ends_with_the_query_timeout() {

@@ -137,12 +137,8 @@ fn selector(log: &LogExpr, limits: &Limits) -> Result<(), QueryError> {
 }
 
 /// Refuses a query that would look at more than the tenant may read.
-pub(crate) fn bytes(limits: &Limits, bytes: impl FnOnce() -> u64) -> Result<(), QueryError> {
+pub(crate) fn bytes(limits: &Limits, bytes: u64) -> Result<(), QueryError> {
     let (max, of_querier) = (limits.max_query_bytes_read.0, limits.max_querier_bytes_read.0);
-    if max == 0 && of_querier == 0 {
-        return Ok(());
-    }
-    let bytes = bytes();
     let advice = "consider adding more specific stream selectors or reduce the time range of the query";
     if max > 0 && bytes > max {
         let (bytes, max) = (format_size(bytes), format_size(max));

@@ -3,7 +3,7 @@
 mod shared_scan;
 
 use crate::http::query_log::Ending;
-use crate::sources::gather::gather;
+use crate::sources::days::Days;
 use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
 use async_trait::async_trait;
 use axum::http::StatusCode;
@@ -63,7 +63,8 @@ impl skald_rpc::Querier for Querier {
         let caller = self.ruler(tenant, TAGS);
         let find = async {
             let wanted = shared_scan::streams_of(&caller, selector).await?;
-            gather(self.ingester(), &self.reader(&caller), caller.tenants(), wanted, range).await
+            let reader = self.reader(&caller);
+            Days::find(self.ingester(), &reader, caller.tenants(), wanted, range).await?.all(&reader, range).await
         };
         let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
         if !sources.warnings.is_empty() {

@@ -36,7 +36,7 @@ impl Querier {
         let mut callers = Vec::new();
         for (leaves, slots) in scans.into_values() {
             let caller = self.ruler(tenant, &format!("{TAGS},shared_by={}", leaves.len()));
-            if let Ok(Some(Members(states))) = self.logged(&caller, self.in_turn(&caller, self.scan(&caller, leaves))).await {
+            if let Ok(Some(Members(states))) = self.logged(&caller, self.in_turn(&caller, self.scan_together(&caller, leaves))).await {
                 slots.into_iter().zip(states).for_each(|(slot, state)| *slot = state);
                 callers.push(caller);
             }
@@ -45,7 +45,7 @@ impl Querier {
     }
 
     /// `None` if entries may be missing.
-    async fn scan(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Members>, QueryError> {
+    async fn scan_together(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Members>, QueryError> {
         let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
         work.record().asked("metric", &selector, (range.start, range.end), None);
         let (reading, empty) = (reading(&leaves), Members::of(&leaves));

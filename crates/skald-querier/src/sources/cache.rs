@@ -3,15 +3,19 @@
 //! Data objects are immutable, so a leaf's state over one is too, and the next query with the same [fragment](RangeLeaf::fragment) can
 //! reuse it. In-memory rows are never cached. Nor is an object with rows excluded from this query: duplicates depend on the other sources,
 //! and an unreadable block may be readable later.
+//!
+//! If the states of some objects add up to a whole day, that is cached too. While the day has the same objects and no rows in memory, it
+//! need not be listed again.
 
 use crate::metrics::Metrics;
 use crate::request::caller::Caller;
 use crate::request::stats::CacheStats;
 use crate::sources::Sources;
+use crate::sources::days::StoredDay;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use skald_logql::exec::{PartialState, RangeLeaf};
-use skald_model::Timestamp;
+use skald_model::{TimeRange, Timestamp};
 use skald_store::{Catalog, DataObject};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,7 +32,7 @@ const ENTRY_OVERHEAD: u64 = 128;
 
 /// A size-limited cache of partial states. Entries not used recently are evicted first.
 pub(crate) struct ResultCache {
-    entries: Cache<Key, Arc<PartialState>, Weight>,
+    entries: Cache<Key, Entry, Weight>,
     /// Largest entry; larger ones would push out too many others.
     entry_max: u64,
     /// The catalogue's removal count when the entries were last pruned.
@@ -36,22 +40,40 @@ pub(crate) struct ResultCache {
     metrics: Metrics,
 }
 
-/// Identifies a state. An object id belongs to one tenant and is never reused within a process.
+/// Identifies an entry. An object id belongs to one tenant and is never reused within a process.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Key {
-    object: u64,
+    subject: Subject,
     /// Whether streams carry the name of their tenant.
     is_named: bool,
     fragment: Arc<str>,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum Subject {
+    Object(u64),
+    Day(StoredDay),
+}
+
+#[derive(Clone)]
+enum Entry {
+    /// Of an object.
+    State(Arc<PartialState>),
+    /// Of a day: the objects whose states count each of its selected rows once.
+    Objects(Arc<[u64]>),
+}
+
 #[derive(Clone)]
 struct Weight;
 
-impl Weighter<Key, Arc<PartialState>> for Weight {
-    fn weight(&self, key: &Key, state: &Arc<PartialState>) -> u64 {
+impl Weighter<Key, Entry> for Weight {
+    fn weight(&self, key: &Key, entry: &Entry) -> u64 {
+        let bytes = match entry {
+            Entry::State(state) => state.heap_bytes(),
+            Entry::Objects(objects) => size_of_val(&objects[..]),
+        };
         // A query's keys share the fragment, but each is charged for it because the others may be evicted.
-        state.heap_bytes() as u64 + key.fragment.len() as u64 + ENTRY_OVERHEAD
+        bytes as u64 + key.fragment.len() as u64 + ENTRY_OVERHEAD
     }
 }
 
@@ -71,7 +93,9 @@ impl ResultCache {
         let removals = catalog.removals();
         if self.removals.swap(removals, Ordering::Relaxed) != removals {
             let live = catalog.object_ids();
-            self.entries.retain(|key, _| live.contains(&key.object));
+            self.entries.retain(|key, _| match key.subject {
+                Subject::Object(id) | Subject::Day(StoredDay { newest: id, .. }) => live.contains(&id),
+            });
             self.metrics.result_cache_bytes.set(self.entries.weight() as i64);
         }
     }
@@ -84,6 +108,7 @@ pub(crate) struct Shelf {
     is_named: bool,
     /// Whether the leaf has a single window, and so can only use states of whole objects.
     whole_only: bool,
+    range: TimeRange,
     stored: AtomicU64,
     stored_bytes: AtomicU64,
 }
@@ -104,23 +129,42 @@ impl Shelf {
         cache.follow(catalog);
         let (is_named, whole_only) = (caller.tenants().len() > 1, leaf.has_one_window());
         let (stored, stored_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
-        Some(Shelf { cache: cache.clone(), fragment, is_named, whole_only, stored, stored_bytes })
+        Some(Shelf { cache: cache.clone(), fragment, is_named, whole_only, range: leaf.fetch(), stored, stored_bytes })
     }
 
-    fn key(&self, object: &DataObject) -> Key {
-        Key { object: object.id(), is_named: self.is_named, fragment: self.fragment.clone() }
+    fn key(&self, subject: Subject) -> Key {
+        Key { subject, is_named: self.is_named, fragment: self.fragment.clone() }
     }
 
-    /// Looks up each object of `sources`, in order.
+    fn state(&self, object: u64) -> Option<Arc<PartialState>> {
+        match self.cache.entries.get(&self.key(Subject::Object(object)))? {
+            Entry::State(state) => Some(state),
+            Entry::Objects(_) => None,
+        }
+    }
+
+    /// The states that add up to `day`, if all of them are cached.
+    pub(crate) fn look_up_day(&self, day: &StoredDay, stats: &mut CacheStats) -> Option<Vec<Arc<PartialState>>> {
+        if self.whole_only && !day.is_inside(self.range) {
+            return None;
+        }
+        let Entry::Objects(objects) = self.cache.entries.get(&self.key(Subject::Day(*day)))? else { return None };
+        let states: Vec<_> = objects.iter().map(|object| self.state(*object)).collect::<Option<_>>()?;
+        let (found, received_bytes) = (states.len() as u64, states.iter().map(|state| state.heap_bytes() as u64).sum());
+        stats.add(&CacheStats { requested: found, found, received_bytes, ..CacheStats::default() });
+        self.cache.metrics.result_cache_hits.inc_by(found);
+        Some(states)
+    }
+
+    /// Looks up each object of `sources`, in order, and notes which objects make up its whole days.
     pub(crate) fn look_up(&self, sources: &Sources) -> (Vec<Known>, CacheStats) {
-        let mut stats = CacheStats { requests: 1, ..CacheStats::default() };
-        let known = spans(sources).into_iter().zip(&sources.objects).enumerate().map(|(number, (span, open))| {
+        let (mut stats, shares) = (CacheStats { requests: 1, ..CacheStats::default() }, shares(sources));
+        self.keep_days(sources, &shares);
+        let known = shares.into_iter().zip(&sources.objects).enumerate().map(|(number, (share, open))| {
             let is_outside = sources.outside.contains(&number);
-            let Some((min, max)) = span.filter(|_| !sources.partial.contains(&number)).filter(|_| !is_outside || !self.whole_only) else {
-                return Known::Alone;
-            };
+            let (Share::All(min, max), false) = (share, is_outside && self.whole_only) else { return Known::Alone };
             stats.requested += 1;
-            match self.cache.entries.get(&self.key(&open.object)) {
+            match self.state(open.object.id()) {
                 Some(state) => {
                     stats.found += 1;
                     stats.received_bytes += state.heap_bytes() as u64;
@@ -136,15 +180,34 @@ impl Shelf {
         (known, stats)
     }
 
+    fn keep_days(&self, sources: &Sources, shares: &[Share]) {
+        for day in sources.whole_days.iter().filter(|_| sources.warnings.is_empty()) {
+            let objects = sources.objects.iter().map(|open| &open.object).zip(shares);
+            let objects = objects.filter(|(object, share)| object.name.table.day == day.day && **share != Share::Nothing);
+            if let Some(objects) = objects.map(|(object, share)| (*share != Share::Part).then(|| object.id())).collect() {
+                self.insert(Subject::Day(*day), Entry::Objects(objects));
+            }
+        }
+    }
+
     /// Caches an object's state, unless it is too large.
     pub(crate) fn keep(&self, object: &DataObject, state: Arc<PartialState>) {
-        let (key, bytes) = (self.key(object), state.heap_bytes() as u64);
-        if Weight.weight(&key, &state) <= self.cache.entry_max {
-            self.cache.entries.insert(key, state);
-            self.cache.metrics.result_cache_bytes.set(self.cache.entries.weight() as i64);
+        let bytes = state.heap_bytes() as u64;
+        if self.insert(Subject::Object(object.id()), Entry::State(state)) {
             self.stored.fetch_add(1, Ordering::Relaxed);
             self.stored_bytes.fetch_add(bytes, Ordering::Relaxed);
         }
+    }
+
+    /// Returns false if the entry is too large.
+    fn insert(&self, subject: Subject, entry: Entry) -> bool {
+        let key = self.key(subject);
+        let fits = Weight.weight(&key, &entry) <= self.cache.entry_max;
+        if fits {
+            self.cache.entries.insert(key, entry);
+            self.cache.metrics.result_cache_bytes.set(self.cache.entries.weight() as i64);
+        }
+        fits
     }
 
     /// Stats for the states cached so far.
@@ -154,17 +217,33 @@ impl Shelf {
     }
 }
 
-/// The time span of each object's rows. `None` if it has no rows, or if some are deleted or duplicates.
-fn spans(sources: &Sources) -> Vec<Option<(Timestamp, Timestamp)>> {
-    let mut spans = vec![None; sources.objects.len()];
-    let mut repeats = vec![false; sources.objects.len()];
+/// Which of an object's selected rows count in a query.
+#[derive(Clone, Copy, PartialEq)]
+enum Share {
+    Nothing,
+    /// They lie between these times.
+    All(Timestamp, Timestamp),
+    /// Others are deleted, unreadable or copies.
+    Part,
+}
+
+/// For each object of `sources`.
+fn shares(sources: &Sources) -> Vec<Share> {
+    let mut shares = vec![Share::Nothing; sources.objects.len()];
     for run in sources.streams.iter().flat_map(|stream| &stream.runs) {
         let Some(object) = run.place.object() else { continue };
-        repeats[object] |= run.keep.is_some();
-        let (min, max) = spans[object].unwrap_or((run.min, run.max));
-        spans[object] = Some((min.min(run.min), max.max(run.max)));
+        shares[object] = match (shares[object], &run.keep) {
+            (Share::Part, _) | (_, Some(_)) => Share::Part,
+            (Share::Nothing, None) => Share::All(run.min, run.max),
+            (Share::All(min, max), None) => Share::All(min.min(run.min), max.max(run.max)),
+        };
     }
-    spans.into_iter().zip(repeats).map(|(span, repeats)| span.filter(|_| !repeats)).collect()
+    for object in &sources.partial {
+        if shares[*object] != Share::Nothing {
+            shares[*object] = Share::Part;
+        }
+    }
+    shares
 }
 
 #[cfg(test)]

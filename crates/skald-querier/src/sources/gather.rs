@@ -1,4 +1,4 @@
-//! Finds the sources of a query: memory first, then the catalogue.
+//! Lists the runs that a query selects, in memory and in tables.
 
 use super::{Place, RunSource, Sources, StreamSources};
 use crate::request::budget::{Budget, Held};
@@ -9,12 +9,12 @@ use crate::sources::sieve::Sieve;
 use crate::sources::tables::{self, Matched, Opened, StreamChoice, Tables};
 use crate::sources::tenants::View;
 use crate::sources::unit::UnitRun;
-use crate::sources::wanted::{self, MatchingWanted, Wanted};
+use crate::sources::wanted::{self, MatchingWanted};
 use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
-use skald_model::{GenerationPart, Labels, Rows, TenantId, TimeRange};
-use skald_rpc::{Copies, Ingester, SelectedRows};
-use skald_store::{DataObject, OpenObject, Origin};
+use skald_model::{GenerationPart, Labels, Rows, TimeRange, Timestamp};
+use skald_rpc::{Copies, SelectedRows};
+use skald_store::{DataObject, OpenObject, Origin, Table};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tracing::{Instrument, info_span};
@@ -22,55 +22,72 @@ use tracing::{Instrument, info_span};
 /// Memory used per run until it is read.
 const RUN_BYTES: u64 = (size_of::<RunSource>() + size_of::<UnitRun>()) as u64;
 
-/// Queries memory first and then the catalogue. Rows flushed in between are in the first result, so their objects are excluded from the
-/// second.
-pub(crate) async fn gather(
-    ingester: &dyn Ingester,
+/// What a query wants of one tenant, and what the ingesters said about its objects.
+pub(super) struct Asked {
+    pub(super) matcher: Arc<MatchingWanted>,
+    pub(super) in_memory: InMemory,
+}
+
+/// Lists the chunks that the ingesters sent for each tenant. Also returns the times of their first and last row.
+pub(super) async fn memory(
     reader: &Reader,
-    tenants: &[TenantId],
-    wanted: Arc<dyn Wanted>,
+    rows: Vec<(Arc<Asked>, Vec<SelectedRows>)>,
+    range: TimeRange,
+) -> Result<(Builder, Option<(Timestamp, Timestamp)>), QueryError> {
+    let (work, steps) = (reader.work.clone(), rows.iter().map(|(_, rows)| memory::steps(rows)).sum());
+    let build = move || {
+        let mut builder = Builder::new(range, work.budget());
+        for (asked, rows) in rows {
+            for mut rows in rows {
+                if let Some(copies) = asked.in_memory.copies.get(&rows.disk) {
+                    copies.strip(&mut rows);
+                }
+                let SelectedRows { generation, streams, .. } = rows;
+                // The ingester applies only the selector to labels, not the query's label filters.
+                for stream in streams.into_iter().filter(|stream| asked.matcher.can_match(&stream.labels)) {
+                    builder.add_memory(&asked.matcher.view.labels(&stream.labels), generation, stream.chunks)?;
+                }
+            }
+        }
+        let spans = builder.sources.streams.iter().flat_map(|stream| &stream.runs).map(|run| (run.min, run.max));
+        let span = spans.reduce(|one, two| (one.0.min(two.0), one.1.max(two.1)));
+        Ok((builder, span))
+    };
+    reader.work.steps(steps, build).await
+}
+
+/// Lists the runs of each tenant's `tables`, after those in `memory`.
+pub(super) async fn gather(
+    reader: &Reader,
+    tables: Vec<(Arc<Asked>, Vec<Arc<Table>>)>,
+    memory: Option<Builder>,
     range: TimeRange,
 ) -> Result<Sources, QueryError> {
-    let (mut found, mut sources) = (Vec::new(), Sources::default());
-    for view in View::of_all(tenants, wanted.selector()) {
-        let matcher = Arc::new(MatchingWanted { view, wanted: wanted.clone() });
-        let view = &matcher.view;
-        let selectors = vec![view.selector().to_string()];
-        let in_memory = memory::select(ingester, reader, view.tenant(), selectors, range, memory::Part::RowsFor(wanted.pipeline())).await?;
+    let (mut found, mut builder) = (Vec::new(), memory.unwrap_or_else(|| Builder::new(range, reader.work.budget())));
+    for (asked, tables) in tables {
+        let Asked { matcher, in_memory } = asked.as_ref();
         let look_up = async {
             let _store = reader.work.reads_store();
-            let tables = Tables::look_up(reader, view.tenant(), range, &in_memory, &HashSet::new()).await;
-            let objects = wanted::objects(reader, &matcher, range, tables, &mut sources).await?;
+            let tables = Tables::of(reader, tables, range, in_memory, &HashSet::new()).await;
+            let objects = wanted::objects(reader, matcher, range, tables, &mut builder.sources).await?;
             // Explain reports every stream, and the digests of replicas cover whole streams.
-            let lists_all = || reader.work.profiler().is_some() || may_have_replicas(&objects, &in_memory, range);
-            let sieve = (!wanted.probe().is_anything()).then(|| Sieve { matcher: matcher.clone(), range, lists_all: lists_all() });
+            let lists_all = || reader.work.profiler().is_some() || may_have_replicas(&objects, in_memory, range);
+            let sieve = (!matcher.wanted.probe().is_anything()).then(|| Sieve { matcher: matcher.clone(), range, lists_all: lists_all() });
             let opened = tables::open(reader, objects, |object| in_memory.needed_of(object, range), sieve.as_ref());
             Ok::<_, QueryError>((opened.try_collect::<Vec<_>>().await?, sieve.as_ref().is_some_and(|sieve| sieve.lists_all)))
         };
         let (opened, lists_all) = look_up.instrument(info_span!("look up objects")).await?;
-        found.push((matcher, in_memory, opened, lists_all));
+        found.push((asked, opened, lists_all));
     }
     let of_object = |opened: &Opened| match opened {
         Opened::Matched(matched) => matched.steps(),
         Opened::NothingWanted | Opened::Unreadable(_) => 0,
     };
-    let steps = found.iter().map(|(_, in_memory, opened, _)| in_memory.steps() + opened.iter().map(of_object).sum::<usize>()).sum();
+    let steps = found.iter().flat_map(|(_, opened, _)| opened).map(of_object).sum();
     let work = reader.work.clone();
     let build = move || {
-        let mut builder = Builder::new(range, work.budget());
-        builder.sources = sources;
-        for (matcher, in_memory, opened, lists_all) in found {
-            let view = &matcher.view;
-            for mut rows in in_memory.rows {
-                if let Some(copies) = in_memory.copies.get(&rows.disk) {
-                    copies.strip(&mut rows);
-                }
-                let SelectedRows { generation, streams, .. } = rows;
-                // The ingester applies only the selector to labels, not the query's label filters.
-                for stream in streams.into_iter().filter(|stream| matcher.can_match(&stream.labels)) {
-                    builder.add_memory(&view.labels(&stream.labels), generation, stream.chunks)?;
-                }
-            }
+        for (asked, opened, lists_all) in found {
+            let (view, in_memory) = (&asked.matcher.view, &asked.in_memory);
             for opened in opened {
                 work.check()?;
                 match opened {
@@ -119,7 +136,7 @@ pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: T
     reader.work.steps(steps, build).await
 }
 
-struct Builder {
+pub(super) struct Builder {
     range: TimeRange,
     /// Numbers of the streams, by [`Labels::wide_fingerprint`].
     by_labels: FxHashMap<u128, usize>,
@@ -130,6 +147,10 @@ struct Builder {
 impl Builder {
     fn new(range: TimeRange, budget: &Budget) -> Self {
         Builder { range, by_labels: FxHashMap::default(), sources: Sources::default(), held: budget.hold_nothing() }
+    }
+
+    pub(super) fn sources(&self) -> &Sources {
+        &self.sources
     }
 
     fn finish(mut self) -> Sources {

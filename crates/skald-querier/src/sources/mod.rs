@@ -2,6 +2,7 @@
 
 pub(crate) mod cache;
 pub(crate) mod copies;
+pub(crate) mod days;
 pub(crate) mod fetch;
 pub(crate) mod filters;
 pub(crate) mod gather;
@@ -21,6 +22,7 @@ use crate::request::budget::Held;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use crate::request::work::Work;
+use crate::sources::days::StoredDay;
 use crate::sources::sieve::Sifted;
 use skald_block::{ColumnEntry, Run};
 use skald_logql::exec::RunCounts;
@@ -94,7 +96,7 @@ impl StreamSources {
     }
 }
 
-/// Everything that a query reads.
+/// Everything that a query reads of some days.
 #[derive(Default)]
 pub(crate) struct Sources {
     pub(crate) objects: Vec<Arc<OpenObject>>,
@@ -103,6 +105,8 @@ pub(crate) struct Sources {
     /// Objects with runs that were dropped as unreadable or as replicas.
     pub(crate) partial: HashSet<usize>,
     pub(crate) streams: Vec<StreamSources>,
+    /// Its days that lie inside the range and have nothing in memory.
+    pub(crate) whole_days: Vec<StoredDay>,
     /// Line bytes of the runs that were never listed, because the filters rule them out.
     unlisted_bytes: u64,
     /// By object, the filters' verdict on runs that are listed all the same.

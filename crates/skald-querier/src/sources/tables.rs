@@ -127,8 +127,19 @@ impl Tables {
         in_memory: &InMemory,
         avoid: &HashSet<String>,
     ) -> Self {
-        let is_asked = |object: &DataObject| object.name.flushed_from().is_none_or(|at| !in_memory.covered.contains(&at));
         let tables = reader.catalog.tables_beside(tenant, range, &in_memory.told).await;
+        Self::of(reader, tables, range, in_memory, avoid).await
+    }
+
+    /// Like [`Tables::look_up`], for tables that the catalogue has returned already.
+    pub(crate) async fn of(
+        reader: &Reader,
+        tables: Vec<Arc<Table>>,
+        range: TimeRange,
+        in_memory: &InMemory,
+        avoid: &HashSet<String>,
+    ) -> Self {
+        let is_asked = |object: &DataObject| object.name.flushed_from().is_none_or(|at| !in_memory.covered.contains(&at));
         let opened = futures::stream::iter(tables).map(|table| open_index(reader, table, avoid)).buffered(OPEN_MAX);
         let opened: Vec<(Arc<Table>, Option<Arc<OpenIndex>>)> = opened.collect().await;
         let mut found = Tables { warnings: in_memory.missing.clone(), ..Tables::default() };

@@ -80,7 +80,7 @@ impl Spread<'_> {
         for one in returned {
             states.push(one.state);
             outcome.stats.add(&one.stats);
-            reader.work.keep(one.held);
+            outcome.held.push(one.held);
             left.extend(one.left);
         }
         let (more, outcome) = reader.read(left, reading, self.counting.clone(), outcome).await?;

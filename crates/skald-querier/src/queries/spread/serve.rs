@@ -52,7 +52,7 @@ async fn count(reader: &Reader, name: ObjectName, fragment: Fragment) -> Result<
     let units = runs.chunk_by(|one, two| one.block == two.block).map(|runs| unit(&open, runs)).collect::<Option<_>>();
     let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
     let states = Arc::new(Together(move || MetricState(empty_state(&leaf, around).expect("one was made before"))));
-    let (states, Outcome { stats, warnings }) =
+    let (states, Outcome { stats, warnings, held: _held }) =
         reader.read(units.ok_or("the object has no such rows")?, reading, states, Outcome::default()).await?;
     if let Some(warning) = warnings.into_iter().next() {
         return Err(warning.into());

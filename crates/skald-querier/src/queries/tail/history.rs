@@ -2,6 +2,7 @@
 
 use super::entry::{EntryId, Renderer, TailEntry};
 use crate::evaluate::state::State;
+use crate::queries::log::Entries;
 use skald_logql::exec::{Batch, EvalError, Scratch, Selection, Stats};
 use skald_logql::plan::Direction;
 use skald_model::{TimeRange, Timestamp};
@@ -53,11 +54,6 @@ impl History {
         History { renderer, range, limit, kept: BinaryHeap::new(), bytes: 0, scratch: Scratch::default() }
     }
 
-    /// Adds what another history of the same plan kept.
-    pub(super) fn merge(&mut self, other: History) {
-        other.kept.into_iter().for_each(|Reverse(ranked)| self.push(ranked));
-    }
-
     /// The entries, oldest first.
     pub(super) fn finish(self) -> Vec<TailEntry> {
         // The heap is reversed, so it sorts newest first.
@@ -86,6 +82,12 @@ impl History {
     /// The oldest kept timestamp, once the limit is reached.
     fn horizon(&self) -> Option<Timestamp> {
         self.kept.peek().filter(|_| self.kept.len() >= self.limit).map(|Reverse(oldest)| oldest.rank.0)
+    }
+}
+
+impl Entries for History {
+    fn merge(&mut self, other: History) {
+        other.kept.into_iter().for_each(|Reverse(ranked)| self.push(ranked));
     }
 }
 

@@ -55,10 +55,8 @@ impl Querier {
         let live = self.ingester().tail(&tenant, skald_rpc::TailRequest { selector }).await.map_err(QueryError::Follow)?;
         let of_state = renderer.clone();
         let read = self.read_log(caller, renderer.plan.clone(), move || History::new(of_state.clone()));
-        let (histories, warnings, stats) = self.in_turn(caller, read).await?;
+        let (history, warnings, stats) = self.in_turn(caller, read).await?;
         caller.work().record().answered(&stats, warnings.len());
-        let mut history = History::new(renderer.clone());
-        histories.into_iter().for_each(|part| history.merge(part));
         let history = history.finish();
         outbox.put_history(&history, warnings);
         let merger = Merger::new(WINDOW + request.delay, ids(&history));

@@ -104,7 +104,7 @@ fn what_is_kept_is_found_by_the_same_question() {
     let object = block_on(catalog.objects(&owner(), TimeRange::ALL)).remove(0);
     let shelf = |text: &str, caller: &Caller| Shelf::of(&cache, &catalog, caller, &self::leaf(text)).expect("may be kept");
     shelf(COUNT, &caller()).keep(&object, state(&leaf, 1));
-    let found = |shelf: Shelf| cache.entries.get(&shelf.key(&object)).is_some();
+    let found = |shelf: Shelf| shelf.state(object.id()).is_some();
     assert!(found(shelf(COUNT, &caller())));
     assert!(!found(shelf(r#"bytes_over_time({app="a"}[10s])"#, &caller())));
     let two = vec![owner(), TenantId::parse("u").expect("valid")];

@@ -1,0 +1,198 @@
+//! Hands out a query's sources a few days at a time, so that a long range needs no more memory than a short one.
+//!
+//! An object holds rows of one day, and copies of an entry have the same time, so days are independent. Chunks in memory may cross
+//! midnight: the days from their first row to their last stay together.
+
+use super::Sources;
+use crate::request::budget::Held;
+use crate::request::error::QueryError;
+use crate::sources::gather::{self, Asked, Builder};
+use crate::sources::memory;
+use crate::sources::reader::Reader;
+use crate::sources::tenants::View;
+use crate::sources::wanted::{MatchingWanted, Wanted};
+use skald_logql::plan::Direction;
+use skald_model::{Day, TenantId, TimeRange, Timestamp};
+use skald_rpc::Ingester;
+use skald_store::Table;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_128;
+
+/// A batch has at most this many times the days before it. A query that stops early lists little, and a long one takes few rounds.
+const GROWTH: usize = 4;
+/// The list of a batch should take no more than the query's budget divided by this.
+const BUDGET_SHARE: u64 = 8;
+
+/// The days that a query has not listed yet.
+#[derive(Default)]
+pub(crate) struct Days {
+    tenants: Vec<Arc<Asked>>,
+    /// In query direction.
+    left: VecDeque<Stretch>,
+    /// The runs in memory, until their days come.
+    memory: Option<Builder>,
+    /// What the ingesters lack. The first batch reports it.
+    missing: Vec<String>,
+    listed: Listed,
+}
+
+/// Consecutive days that are listed together.
+#[derive(Clone)]
+struct Stretch {
+    first: Day,
+    last: Day,
+    /// Each with its place in [`Days::tenants`].
+    tables: Vec<(usize, Arc<Table>)>,
+    has_memory: bool,
+    stored: Option<StoredDay>,
+}
+
+/// A day whose selected rows are all in known objects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct StoredDay {
+    pub(crate) day: Day,
+    /// The highest id of its objects.
+    pub(crate) newest: u64,
+    /// A hash of all their ids.
+    objects: u128,
+}
+
+/// Sums over the batches so far.
+#[derive(Default, Clone, Copy)]
+struct Listed {
+    stretches: usize,
+    stored_bytes: u64,
+    held_bytes: u64,
+}
+
+impl Days {
+    /// Queries memory first and then the catalogue. Rows flushed in between are in the first result, so their objects will be skipped.
+    pub(crate) async fn find(
+        ingester: &dyn Ingester,
+        reader: &Reader,
+        tenants: &[TenantId],
+        wanted: Arc<dyn Wanted>,
+        range: TimeRange,
+    ) -> Result<Self, QueryError> {
+        let (mut days, mut rows, mut by_day) = (Days::default(), Vec::new(), BTreeMap::<Day, Vec<_>>::new());
+        for view in View::of_all(tenants, wanted.selector()) {
+            let (selectors, part) = (vec![view.selector().to_string()], memory::Part::RowsFor(wanted.pipeline()));
+            let mut in_memory = memory::select(ingester, reader, view.tenant(), selectors, range, part).await?;
+            let _store = reader.work.reads_store();
+            for table in reader.catalog.tables_beside(view.tenant(), range, &in_memory.told).await {
+                by_day.entry(table.id.day).or_default().push((days.tenants.len(), table));
+            }
+            days.missing.append(&mut in_memory.missing);
+            let in_rows = std::mem::take(&mut in_memory.rows);
+            let asked = Arc::new(Asked { matcher: Arc::new(MatchingWanted { view, wanted: wanted.clone() }), in_memory });
+            rows.push((asked.clone(), in_rows));
+            days.tenants.push(asked);
+        }
+        let (memory, span) = gather::memory(reader, rows, range).await?;
+        let mut recent = span.map(|(min, max)| Stretch::of_memory(Day::of(min), Day::of(max)));
+        for (day, tables) in by_day {
+            match &mut recent {
+                Some(recent) if (recent.first..=recent.last).contains(&day) => recent.tables.extend(tables),
+                _ => days.left.push_back(Stretch::of_tables(day, tables, days.missing.is_empty())),
+            }
+        }
+        if let Some(recent) = recent {
+            days.left.insert(days.left.partition_point(|stretch| stretch.first < recent.first), recent);
+            days.memory = Some(memory);
+        }
+        Ok(days)
+    }
+
+    /// Days come oldest first unless this says otherwise.
+    pub(crate) fn in_direction(mut self, direction: Direction) -> Self {
+        if direction == Direction::Backward {
+            self.left.make_contiguous().reverse();
+        }
+        self
+    }
+
+    /// The first and last instant of the days that are left.
+    pub(crate) fn span(&self) -> Option<(Timestamp, Timestamp)> {
+        let (one, other) = (self.left.front()?, self.left.back()?);
+        Some((one.first.min(other.first).start(), Timestamp(one.last.max(other.last).range().end.0 - 1)))
+    }
+
+    /// Removes the days for which `is_known` holds.
+    pub(crate) fn skip(&mut self, mut is_known: impl FnMut(&StoredDay) -> bool) {
+        self.left.retain(|stretch| !stretch.stored.as_ref().is_some_and(&mut is_known));
+    }
+
+    /// Lists the next few days. The sources are empty if none are left.
+    pub(crate) async fn next(&mut self, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
+        let (room, Listed { stretches, stored_bytes, held_bytes }) = (reader.work.budget().limit() / BUDGET_SHARE, self.listed);
+        let mut stored = 0;
+        let fits = |stretch: &&Stretch| {
+            stored += stretch.stored_bytes();
+            stored_bytes > 0 && scaled(held_bytes, stored, stored_bytes) <= room
+        };
+        let count = self.left.iter().take(GROWTH * stretches).take_while(fits).count();
+        self.list(count.max(1), reader, range).await
+    }
+
+    /// Lists all days that are left.
+    pub(crate) async fn all(&mut self, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
+        self.list(usize::MAX, reader, range).await
+    }
+
+    async fn list(&mut self, count: usize, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
+        let batch: Vec<Stretch> = self.left.drain(..count.min(self.left.len())).collect();
+        let mut tables: Vec<_> = self.tenants.iter().map(|asked| (asked.clone(), Vec::new())).collect();
+        batch.iter().flat_map(|stretch| &stretch.tables).for_each(|(tenant, table)| tables[*tenant].1.push(table.clone()));
+        let memory = self.memory.take_if(|_| batch.iter().any(|stretch| stretch.has_memory));
+        let mut sources = gather::gather(reader, tables, memory, range).await?;
+        sources.stats.unreadable += self.missing.len() as u64;
+        sources.warnings.append(&mut self.missing);
+        sources.whole_days = batch.iter().filter_map(|stretch| stretch.stored).filter(|day| day.is_inside(range)).collect();
+        self.listed.stretches += batch.len();
+        self.listed.stored_bytes += batch.iter().map(Stretch::stored_bytes).sum::<u64>();
+        self.listed.held_bytes += sources.held.iter().map(Held::bytes).sum::<u64>();
+        Ok(sources)
+    }
+
+    /// Extrapolates an amount of the days listed so far to all days, by their stored size.
+    pub(crate) fn extrapolate(&self, amount: u64) -> u64 {
+        let left = self.left.iter().map(Stretch::stored_bytes).sum();
+        amount.saturating_add(scaled(amount, left, self.listed.stored_bytes.max(1)))
+    }
+
+    /// The line bytes that are left in memory, and a copy with only the objects that are left.
+    pub(crate) fn ahead(&self, range: TimeRange) -> (u64, Days) {
+        let stored = Days { tenants: self.tenants.clone(), left: self.left.clone(), listed: self.listed, ..Days::default() };
+        (self.memory.as_ref().map_or(0, |memory| memory.sources().line_bytes(range)), stored)
+    }
+}
+
+fn scaled(amount: u64, times: u64, of: u64) -> u64 {
+    u64::try_from(u128::from(amount) * u128::from(times) / u128::from(of)).unwrap_or(u64::MAX)
+}
+
+impl Stretch {
+    fn of_memory(first: Day, last: Day) -> Self {
+        Stretch { first, last, tables: Vec::new(), has_memory: true, stored: None }
+    }
+
+    /// `is_complete` says whether every ingester that may have rows has answered.
+    fn of_tables(day: Day, tables: Vec<(usize, Arc<Table>)>, is_complete: bool) -> Self {
+        let ids = || tables.iter().flat_map(|(_, table)| &table.objects).map(|object| object.id());
+        let newest = ids().max().filter(|_| is_complete && tables.iter().all(|(_, table)| table.problem.is_none()));
+        let objects = ids().map(|id| xxh3_128(&id.to_le_bytes())).fold(0, u128::wrapping_add);
+        Stretch { first: day, last: day, stored: newest.map(|newest| StoredDay { day, newest, objects }), tables, has_memory: false }
+    }
+
+    fn stored_bytes(&self) -> u64 {
+        self.tables.iter().map(|(_, table)| table.bytes()).sum()
+    }
+}
+
+impl StoredDay {
+    pub(crate) fn is_inside(&self, range: TimeRange) -> bool {
+        let day = self.day.range();
+        range.start <= day.start && day.end <= range.end
+    }
+}
