@@ -5,3 +5,4 @@ limits_config:
   ingestion_rate_mb: 10000
   ingestion_burst_size_mb: 10000
   max_global_streams_per_user: 0
+  reject_old_samples: false

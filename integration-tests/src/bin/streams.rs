@@ -12,7 +12,14 @@ use std::time::{Duration, Instant};
 const BATCH: usize = 1000;
 /// Selects a few streams of the first push.
 const FEW_STREAMS: &str = r#"{app="application-0", shard="0"}"#;
+/// Select all streams.
+const OF_ALL_DAYS: [&str; 3] = [
+    r#"{cluster="europe-west-1"}"#,
+    r#"sum by (namespace) (count_over_time({cluster="europe-west-1"}[1h]))"#,
+    r#"{cluster="europe-west-1"} |= "in no line""#,
+];
 const RUNS: usize = 21;
+const DAY_NS: i64 = 86_400_000_000_000;
 
 /// Pushes one entry to each of many streams, times a query for a few, has them flushed, and prints the resident memory of the server's process on the way.
 ///
@@ -31,6 +38,9 @@ struct Args {
     /// How many tenants they are of, where the server has any.
     #[arg(long, default_value_t = 1)]
     tenants: usize,
+    /// Also fills this many earlier days, with an entry in each stream, and times queries over all of them after the rest.
+    #[arg(long, default_value_t = 0)]
+    days: i64,
     /// Seconds that the server is left alone before it is looked at for the last time.
     #[arg(long, default_value_t = 30)]
     rest: u64,
@@ -47,11 +57,30 @@ fn main() -> ExitCode {
 }
 
 fn run(args: &Args) -> Result<(), Box<dyn Error>> {
-    let client = Client::new(&args.server);
+    let (client, now) = (Client::new(&args.server), now_ns());
     println!("before: {} MiB", memory_mib(args.pid, "VmRSS")?);
+    for day in (1..=args.days).rev() {
+        push_all(&client, args, || now - day * DAY_NS)?;
+        client.call("POST", "/flush", &[], &[])?;
+    }
+    push_all(&client, args, now_ns)?;
+    println!("{} streams pushed: {} MiB", args.streams, memory_mib(args.pid, "VmRSS")?);
+    println!("{FEW_STREAMS} before the flush: {}", times(&client, &[("query", FEW_STREAMS)]));
+    client.call("POST", "/flush", &[], &[])?;
+    println!("flushed: {} MiB", memory_mib(args.pid, "VmRSS")?);
+    std::thread::sleep(Duration::from_secs(args.rest));
+    println!("idle for {} s: {} MiB", args.rest, memory_mib(args.pid, "VmRSS")?);
+    let start = (now - (args.days + 1) * DAY_NS).to_string();
+    for query in OF_ALL_DAYS.into_iter().filter(|_| args.days > 0) {
+        println!("{query} over all days: {}", times(&client, &[("query", query), ("start", &start), ("step", "1h")]));
+    }
+    Ok(())
+}
+
+fn push_all(client: &Client, args: &Args, time: impl Fn() -> i64) -> Result<(), Box<dyn Error>> {
     let of_push = BATCH.min(args.streams.div_ceil(args.tenants));
     for first in (0..args.streams).step_by(of_push) {
-        let body = push(first..(first + of_push).min(args.streams), now_ns());
+        let body = push(first..(first + of_push).min(args.streams), time());
         let tenant = format!("tenant-{}", first / of_push % args.tenants);
         let headers = [("Content-Type", "application/json"), ("X-Scope-OrgID", tenant.as_str())];
         let answer = client.call("POST", "/loki/api/v1/push", &headers, body.as_bytes())?;
@@ -59,27 +88,23 @@ fn run(args: &Args) -> Result<(), Box<dyn Error>> {
             return Err(format!("push refused with {}: {}", answer.status, answer.text()).into());
         }
     }
-    println!("{} streams pushed: {} MiB", args.streams, memory_mib(args.pid, "VmRSS")?);
-    println!("{FEW_STREAMS} before the flush: {:.1?}", median_time(&client)?);
-    client.call("POST", "/flush", &[], &[])?;
-    println!("flushed: {} MiB", memory_mib(args.pid, "VmRSS")?);
-    std::thread::sleep(Duration::from_secs(args.rest));
-    println!("idle for {} s: {} MiB", args.rest, memory_mib(args.pid, "VmRSS")?);
     Ok(())
 }
 
-fn median_time(client: &Client) -> Result<Duration, Box<dyn Error>> {
-    let (path, mut times) = (format!("/loki/api/v1/query_range?{}", form(&[("query", FEW_STREAMS)])), Vec::new());
+/// The first and the median time of a range query, or why it failed.
+fn times(client: &Client, parameters: &[(&str, &str)]) -> String {
+    let (path, mut times) = (format!("/loki/api/v1/query_range?{}", form(parameters)), Vec::new());
     for _ in 0..RUNS {
         let begun = Instant::now();
-        let answer = client.call("GET", &path, &[("X-Scope-OrgID", "tenant-0")], &[])?;
-        times.push(begun.elapsed());
-        if answer.status != 200 {
-            return Err(format!("query refused with {}: {}", answer.status, answer.text()).into());
+        match client.call("GET", &path, &[("X-Scope-OrgID", "tenant-0")], &[]) {
+            Ok(answer) if answer.status == 200 => times.push(begun.elapsed()),
+            Ok(answer) => return format!("refused with {}: {}", answer.status, answer.text()),
+            Err(error) => return format!("failed: {error}"),
         }
     }
+    let first = times[0];
     times.sort();
-    Ok(times[RUNS / 2])
+    format!("first {first:.1?}, median {:.1?}", times[RUNS / 2])
 }
 
 fn push(streams: std::ops::Range<usize>, now: i64) -> String {
