@@ -20,6 +20,8 @@ const READS_MAX: usize = 4;
 const DECODED_RATIO: u64 = 16;
 /// Maximum stored size of a selection whose decoded streams are cached for later queries.
 const KEPT_MAX: u64 = 1 << 20;
+/// A selection is broad if it has at least this many streams, and a third of the index.
+const BROAD_MIN: usize = 1000;
 
 /// Converts a selector to index matchers. `label_values` constrain only streams that have the label. Returns `None` if the index does not
 /// support one of the patterns.
@@ -73,6 +75,10 @@ pub(crate) enum Answered {
     },
     /// Too many to cache. Selects those with rows in the range, which still have to be read.
     Chosen(Chosen),
+    /// A search among much of the table. The filters leave few streams, so choosing them in each object beats decoding all their labels.
+    Broad {
+        table: usize,
+    },
     Silent(Silent),
 }
 
@@ -92,17 +98,18 @@ pub(crate) async fn choose(
     Ok(chosen)
 }
 
-/// Queries each index, using cached results where possible.
+/// Queries each index, using cached results where possible. `is_search` says whether the objects' filters will be asked.
 pub(crate) async fn answers(
     reader: &Reader,
     tables: &[IndexedTable],
     matchers: Option<Vec<Matcher>>,
     range: TimeRange,
+    is_search: bool,
     used: &mut IndexUse,
 ) -> Result<Vec<Answered>, QueryError> {
     let matchers: Option<Arc<[Matcher]>> = matchers.map(Arc::from);
     let indexes: Vec<(usize, Arc<OpenIndex>)> = tables.iter().map(|table| table.index.clone()).enumerate().collect();
-    let answers = futures::stream::iter(indexes).map(|(table, index)| answer(reader, table, index, matchers.as_ref(), range));
+    let answers = futures::stream::iter(indexes).map(|(table, index)| answer(reader, table, index, matchers.as_ref(), range, is_search));
     let (answers, of_each): (Vec<Answered>, Vec<IndexUse>) = answers.buffered(OPEN_MAX).try_collect::<Vec<_>>().await?.into_iter().unzip();
     of_each.iter().for_each(|of_one| used.add(of_one));
     Ok(answers)
@@ -114,11 +121,20 @@ async fn answer(
     index: Arc<OpenIndex>,
     matchers: Option<&Arc<[Matcher]>>,
     range: TimeRange,
+    is_search: bool,
 ) -> Result<(Answered, IndexUse), QueryError> {
     reader.work.check()?;
     let mut used = IndexUse { tables: 1, ..IndexUse::default() };
     let Some(matchers) = matchers else { return Ok((Answered::Silent(Silent { table }), used)) };
-    let kept = match index.kept_streams(matchers) {
+    let (kept, is_broad) = (index.kept_streams(matchers), |streams: usize| is_search && streams >= BROAD_MIN.max(index.len() / 3));
+    let at_most = if let Some(KeptStreams::All(streams)) = &kept { streams.len() } else { index.len() };
+    if is_broad(at_most)
+        && let Ok(chosen) = choose_one(reader, table, index.clone(), Some(matchers), range).await?
+        && is_broad(chosen.selection.len())
+    {
+        return Ok((Answered::Broad { table }, IndexUse { streams: chosen.selection.len() as u64, ..used }));
+    }
+    let kept = match kept {
         Some(kept) => kept,
         None => match keep(reader, &index, matchers, &mut used).await? {
             Ok(kept) => kept,

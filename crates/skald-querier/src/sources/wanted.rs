@@ -77,7 +77,7 @@ impl MatchingWanted {
     }
 }
 
-/// The tenant's objects that may have matching streams. Indexed objects are included only if they do.
+/// The tenant's objects that may have matching streams. Indexed objects usually come with them.
 pub(crate) async fn objects(
     reader: &Reader,
     matcher: &Arc<MatchingWanted>,
@@ -87,7 +87,7 @@ pub(crate) async fn objects(
 ) -> Result<Vec<(Arc<DataObject>, StreamChoice)>, QueryError> {
     let label_values = matcher.label_values();
     let matchers = lookup::matchers(matcher.view.selector(), &label_values);
-    let Known { mut streams, silent, held: _held } = known(reader, matcher, range, &tables, matchers, sources).await?;
+    let Known { mut streams, unlisted, held: _held } = known(reader, matcher, range, &tables, matchers, sources).await?;
     let choose: Arc<Choose> = {
         let matcher = matcher.clone();
         Arc::new(move |table| matcher.choose(table, &label_values))
@@ -97,7 +97,7 @@ pub(crate) async fn objects(
         for (object, live) in table.objects.iter_mut().enumerate() {
             let Some(live) = live.take() else { continue };
             let mut streams = std::mem::take(&mut streams[number][object]);
-            if silent.contains(&number) {
+            if unlisted.contains(&number) {
                 objects.push((live, StreamChoice::Among(choose.clone())));
             } else if streams.is_empty() {
                 sources.stats.index.objects_skipped += 1;
@@ -108,6 +108,7 @@ pub(crate) async fn objects(
         }
     }
     objects.extend(tables.others.into_iter().map(|object| (object, StreamChoice::Among(choose.clone()))));
+    objects.retain(|(object, _)| object.rows().is_none_or(|rows| range.overlaps(rows.min_time, rows.max_time)));
     sources.stats.footers += objects.len() as u64;
     sources.stats.unreadable += tables.warnings.len() as u64;
     sources.warnings.extend(tables.warnings);
@@ -121,8 +122,8 @@ type ByObject = Vec<Vec<(u32, Labels)>>;
 struct Known {
     /// By number of the table.
     streams: Vec<ByObject>,
-    /// Numbers of the tables whose index failed.
-    silent: BTreeSet<usize>,
+    /// Numbers of the tables whose streams are not listed here: the index failed, or the selection is broad.
+    unlisted: BTreeSet<usize>,
     held: Held,
 }
 
@@ -136,9 +137,10 @@ async fn known(
 ) -> Result<Known, QueryError> {
     let used = &mut sources.stats.index;
     let streams = tables.indexed.iter().map(|table| vec![Vec::new(); table.objects.len()]).collect();
-    let mut known = Known { streams, silent: BTreeSet::new(), held: reader.work.budget().hold_nothing() };
+    let mut known = Known { streams, unlisted: BTreeSet::new(), held: reader.work.budget().hold_nothing() };
     let mut to_read = Vec::new();
-    for answered in lookup::answers(reader, &tables.indexed, matchers, range, used).await? {
+    let is_search = !matcher.wanted.probe().is_anything();
+    for answered in lookup::answers(reader, &tables.indexed, matchers, range, is_search, used).await? {
         match answered {
             Answered::Known { table, streams } => {
                 let (matcher, steps) = (matcher.clone(), streams.iter().map(|stream| 1 + stream.references.len()).sum());
@@ -146,8 +148,8 @@ async fn known(
                 known.add(&tables.indexed[table], table, wanted)?;
             }
             Answered::Chosen(chosen) => to_read.push(chosen),
-            Answered::Silent(Silent { table }) => {
-                known.silent.insert(table);
+            Answered::Broad { table } | Answered::Silent(Silent { table }) => {
+                known.unlisted.insert(table);
             }
         }
     }
@@ -156,7 +158,7 @@ async fn known(
         let batch = match batch? {
             Ok(batch) => batch,
             Err(Silent { table }) => {
-                known.silent.insert(table);
+                known.unlisted.insert(table);
                 continue;
             }
         };

@@ -55,6 +55,22 @@ fn runs(sources: &Sources) -> Vec<(&str, i64, u64)> {
 }
 
 #[test]
+fn a_search_among_many_streams_reads_no_labels_from_the_index() {
+    let mut world = World::new(Config::default(), Limits::default());
+    let mut streams: Vec<(Labels, Rows)> = (0..1200).map(stream).collect();
+    streams.sort_by(|one, two| one.0.cmp(&two.0));
+    world.store(&tenant("t"), &streams, 200);
+    world.store(&tenant("t"), &[(stream(7).0, skald_testkit::rows(&[(20, "the-only-needle, later")]))], 200);
+    world.index(&tenant("t"));
+    let ask = |text: &str| sources(&world, text, between(0, 10), false).expect("it can be read");
+    let broad = ask(NEEDLE);
+    assert!(runs(&broad).contains(&("07", 0, 0)) && broad.streams.len() < 100, "{:?}", runs(&broad));
+    assert_eq!((broad.stats.index.streams, broad.stats.index.requests, broad.stats.footers), (1200, 0, 1));
+    let narrow = ask(r#"{pod=~"0."} |= "the-only-needle""#);
+    assert!(runs(&narrow).contains(&("07", 0, 0)) && narrow.stats.index.requests > 0);
+}
+
+#[test]
 fn streams_without_a_block_that_can_match_are_never_listed() {
     let world = world(1, 100, Limits::default());
     for is_indexed in [false, true] {
