@@ -257,7 +257,7 @@ impl Ingester {
     }
 
     async fn selected(&self, tenant: TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, .. } = request;
+        let SelectRequest { selectors, line_filters, range, listing, with_objects, replication, .. } = request;
         let (cpu, disk) = (&self.inner.seams.cpu, self.inner.known_as);
         let stopped = |stopped: Stopped| SelectError::Unavailable(stopped.to_string());
         let steps = if Selectors::are_at_hand(&selectors) { 0 } else { usize::MAX };
@@ -283,13 +283,14 @@ impl Ingester {
         let steps = if line_filters.is_empty() || streams == 0 { steps } else { usize::MAX };
         let select = move || {
             let of = |memtable: &Arc<Memtable>| {
-                let streams = memtable.select(&tenant, &selectors, range, labels_only);
+                let streams = memtable.select(&tenant, &selectors, range, listing.is_some());
                 SelectedRows { disk, generation: memtable.at(), streams }
             };
             let mut rows: Vec<SelectedRows> = memtables.iter().map(of).collect();
+            listing.iter().for_each(|listing| listing.keep_examples(&mut rows));
             let mut tallies = tallied.map(|tallied| tallied.select(&selectors, range));
             replication.apply(&mut rows, tallies.as_mut());
-            let has_rows = !labels_only && rows.iter().any(|rows| !rows.streams.is_empty());
+            let has_rows = listing.is_none() && rows.iter().any(|rows| !rows.streams.is_empty());
             (rows, tallies, (has_rows && !line_filters.is_empty()).then(|| LineFilters::parse(&line_filters)))
         };
         let (rows, tallies, filters) = run_steps(cpu.as_ref(), steps, select).await.map_err(stopped)?;
@@ -431,7 +432,7 @@ mod tests {
             selectors: vec![selector.to_owned()],
             line_filters: String::new(),
             range: TimeRange::ALL,
-            labels_only: false,
+            listing: None,
             with_objects: false,
             replication: Replication::Ignore,
             room: 0,

@@ -3,7 +3,7 @@
 
 use crate::Replicas;
 use skald_model::{TenantId, TimeRange, Timestamp};
-use skald_rpc::{Replication, Replies, SelectError, SelectRequest};
+use skald_rpc::{Listing, Replication, Replies, SelectError, SelectRequest};
 
 impl Replicas {
     /// The highest version that an ingester has reported.
@@ -22,7 +22,7 @@ impl Replicas {
             selectors: Vec::new(),
             line_filters: String::new(),
             range: TimeRange::new(Timestamp(0), Timestamp(0)),
-            labels_only: true,
+            listing: Some(Listing::Names),
             with_objects: false,
             replication: Replication::Ignore,
             room: u64::MAX,

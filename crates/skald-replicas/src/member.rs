@@ -101,7 +101,7 @@ mod tests {
             selectors: vec!["{app=\"a\"}".to_owned()],
             line_filters: String::new(),
             range: TimeRange::ALL,
-            labels_only: false,
+            listing: None,
             with_objects: false,
             replication: skald_rpc::Replication::Ignore,
             room: 0,

@@ -40,7 +40,7 @@ impl Drop for Question {
 
 impl Inner {
     pub(crate) async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let replication = if request.labels_only { Replication::Ignore } else { Replication::Tally { rows_max: ROWS_AT_ONCE_MAX } };
+        let replication = if request.listing.is_some() { Replication::Ignore } else { Replication::Tally { rows_max: ROWS_AT_ONCE_MAX } };
         // Every copy of an entry counts against the budget, since all are held until the result is built.
         let room = Arc::new(AtomicU64::new(request.room));
         let mut asked = self.select_from_all(tenant, &SelectRequest { replication, ..request.clone() }, &room).await?;

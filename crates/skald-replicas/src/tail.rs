@@ -117,7 +117,7 @@ impl Wanted {
             selectors: vec![self.request.selector.clone()],
             line_filters: String::new(),
             range,
-            labels_only: false,
+            listing: None,
             with_objects: true,
             replication: Replication::Ignore,
             room: HELD_MAX,

@@ -1,5 +1,6 @@
 use crate::copies::{Copies, Replication, Tallies};
 use crate::frame::Frame;
+use crate::listing::Listing;
 use crate::replies::Replies;
 use crate::tail::{TailError, TailRequest, TailStream};
 use async_trait::async_trait;
@@ -84,8 +85,8 @@ pub struct SelectRequest {
     pub line_filters: String,
     /// Chunks with no entry in this range are skipped. Returned chunks may extend beyond it.
     pub range: TimeRange,
-    /// Return only the streams, without rows.
-    pub labels_only: bool,
+    /// If set, streams come without rows, and those that add nothing to the listing may be left out.
+    pub listing: Option<Listing>,
     /// Also list recently flushed data objects, for readers that do not share the ingester's catalogue.
     pub with_objects: bool,
     pub replication: Replication,

@@ -5,6 +5,7 @@ mod fragment;
 mod frame;
 mod grpc;
 mod ingester;
+mod listing;
 mod querier;
 mod replies;
 mod status;
@@ -20,6 +21,7 @@ pub use ingester::{
     Covered, Durability, FlushedObject, Ingester, Placement, PushBatch, PushError, ReadFailure, Refusal, SelectError, SelectRequest,
     Selected, SelectedRows,
 };
+pub use listing::Listing;
 pub use querier::{Querier, Sample, TaggedQuery, Unanswered};
 pub use replies::{Came, Replies, Reply};
 pub use status::{grpc_code, http_status};

@@ -98,9 +98,10 @@ impl Ingester for FakeIngester {
         let overlaps = |rows: &StreamRows| rows.rows.time_span().is_some_and(|(min, max)| request.range.overlaps(min, max));
         let streams = streams.filter(|stream| selectors.matches(&stream.labels) && overlaps(stream)).map(|stream| StreamChunks {
             labels: stream.labels.clone(),
-            chunks: if request.labels_only { Vec::new() } else { vec![stream.rows.clone()] },
+            chunks: if request.listing.is_some() { Vec::new() } else { vec![stream.rows.clone()] },
         });
-        let rows = SelectedRows { disk: DiskId(0), generation, streams: streams.collect() };
+        let mut rows = SelectedRows { disk: DiskId(0), generation, streams: streams.collect() };
+        request.listing.iter().for_each(|listing| listing.keep_examples(std::slice::from_mut(&mut rows)));
         let covered = Covered {
             disk: DiskId(0),
             generations: vec![generation],

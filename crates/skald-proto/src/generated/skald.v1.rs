@@ -140,6 +140,9 @@ pub struct SelectRequest {
     /// Rows to leave out.
     #[prost(message, optional, tag = "9")]
     pub copies: ::core::option::Option<Copies>,
+    /// With `labels_only`, one stream for each value of this label is enough. If empty, one for each label name is.
+    #[prost(string, optional, tag = "10")]
+    pub listed_label: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The entries of an ingester that the caller gets from others, or has cached.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -5,7 +5,7 @@ use crate::sources::reader::Reader;
 use futures::TryStreamExt;
 use skald_logql::exec::Pipeline;
 use skald_model::{DiskId, GenerationPart, TenantId, TimeRange};
-use skald_rpc::{Copies, Covered, Ingester, Replication, SelectError, SelectRequest, Selected, SelectedRows};
+use skald_rpc::{Copies, Covered, Ingester, Listing, Replication, SelectError, SelectRequest, Selected, SelectedRows};
 use skald_store::{DataObject, Origin, Told};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(crate) fn steps(rows: &[SelectedRows]) -> usize {
 
 /// Which data to request for each stream.
 pub(crate) enum Part<'a> {
-    Labels,
+    Labels(Listing),
     Rows,
     /// At least the rows that can pass the pipeline.
     RowsFor(&'a Pipeline),
@@ -59,15 +59,14 @@ pub(crate) async fn select(
     part: Part<'_>,
 ) -> Result<InMemory, QueryError> {
     let with_objects = reader.catalog.needs_telling();
-    let labels_only = matches!(part, Part::Labels);
     // Within one process, sharing rows is cheaper than filtering them.
     let line_filters =
-        if let (Part::RowsFor(pipeline), true) = (part, with_objects) { pipeline.line_filters_text() } else { String::new() };
+        if let (Part::RowsFor(pipeline), true) = (&part, with_objects) { pipeline.line_filters_text() } else { String::new() };
     let request = SelectRequest {
         selectors,
         line_filters,
         range,
-        labels_only,
+        listing: if let Part::Labels(listing) = part { Some(listing) } else { None },
         with_objects,
         replication: Replication::Ignore,
         room: reader.work.budget().limit(),

@@ -15,7 +15,7 @@ fn request(selector: &str) -> SelectRequest {
         selectors,
         line_filters: String::new(),
         range: TimeRange::ALL,
-        labels_only: false,
+        listing: None,
         with_objects: true,
         replication: Replication::Ignore,
         room: u64::MAX,

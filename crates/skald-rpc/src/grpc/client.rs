@@ -5,6 +5,7 @@ use super::rows::{Joined, tail_batch};
 use super::values::{Damaged, covered, durability, put_placement, refusal};
 use super::{DELETES, HAS_VERSION, NEEDS_VERSION, VERSION_COMPRESSED, VERSION_NEEDED, VIEW};
 use crate::frame::Frame;
+use crate::listing::Listing;
 use crate::{
     Covered, Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, SelectedRows, TailError,
     TailRequest, TailStream, ViewNumbers, put_trace,
@@ -178,8 +179,7 @@ impl Ingester for IngesterClient {
     }
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, line_filters, range, labels_only, with_objects, replication, room: _, time_left, replies: _ } =
-            request;
+        let SelectRequest { selectors, line_filters, range, listing, with_objects, replication, room: _, time_left, replies: _ } = request;
         let (tenant, start, end) = (tenant.clone(), range.start.0, range.end.0);
         let (tally_rows_max, copies) = put_replication(&replication);
         let message = wire::SelectRequest {
@@ -188,7 +188,12 @@ impl Ingester for IngesterClient {
             line_filters,
             start,
             end,
-            labels_only,
+            labels_only: listing.is_some(),
+            listed_label: match listing {
+                None | Some(Listing::Streams) => None,
+                Some(Listing::Names) => Some(String::new()),
+                Some(Listing::Values(name)) => Some(name),
+            },
             with_objects,
             tally_rows_max,
             copies,

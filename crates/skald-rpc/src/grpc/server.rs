@@ -4,6 +4,7 @@ use super::rows::{select_responses, tail_responses};
 use super::values::{Damaged, placement, put_covered, put_durability, put_refusal};
 use super::{DELETES, HAS_VERSION, NEEDS_VERSION, PIECE_BYTES, VERSION, VIEW};
 use crate::frame::{Frame, decompress};
+use crate::listing::Listing;
 use crate::{Ingester, PushBatch, PushError, Replies, SelectRequest, TailRequest, ViewNumbers};
 use axum::Router;
 use axum::extract::{Request as HttpRequest, State};
@@ -102,8 +103,18 @@ impl Service for Adapter {
 
     async fn select(&self, request: Request<wire::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let time_left = time_left(request.metadata().as_ref())?;
-        let wire::SelectRequest { tenant: id, selectors, line_filters, start, end, labels_only, with_objects, tally_rows_max, copies } =
-            request.into_inner();
+        let wire::SelectRequest {
+            tenant: id,
+            selectors,
+            line_filters,
+            start,
+            end,
+            labels_only,
+            listed_label,
+            with_objects,
+            tally_rows_max,
+            copies,
+        } = request.into_inner();
         let tenant = tenant(&id)?;
         let range = TimeRange::new(Timestamp(start), Timestamp(end));
         // The caller enforces its own memory limit.
@@ -111,7 +122,11 @@ impl Service for Adapter {
             selectors,
             line_filters,
             range,
-            labels_only,
+            listing: labels_only.then_some(match listed_label {
+                None => Listing::Streams,
+                Some(name) if name.is_empty() => Listing::Names,
+                Some(name) => Listing::Values(name),
+            }),
             with_objects,
             replication: replication(tally_rows_max, copies)?,
             room: u64::MAX,

@@ -19,7 +19,7 @@ use skald_model::{
     DiskId, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp,
 };
 use skald_rpc::{
-    ChunkId, Copies, Ingester, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows,
+    ChunkId, Copies, Ingester, Listing, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows,
     TailBatch, TailError, TailRequest, ingester_routes,
 };
 use skald_runtime::SystemClock;
@@ -42,7 +42,7 @@ pub fn request(selector: &str) -> SelectRequest {
         selectors: vec![selector.to_owned()],
         line_filters: String::new(),
         range,
-        labels_only: false,
+        listing: None,
         with_objects: true,
         replication: Replication::Ignore,
         room: u64::MAX,
@@ -138,17 +138,19 @@ async fn questions_keep_all_their_fields() {
                 needed_from: skald_model::Timestamp(5),
                 streams: [(u128::MAX - 1, vec![TimeRange::ALL])].into_iter().collect(),
             };
-            for (labels_only, with_objects, replication) in [
-                (false, true, Replication::Tally { rows_max: 0 }),
-                (true, false, Replication::Ignore),
+            for (listing, with_objects, replication) in [
+                (None, true, Replication::Tally { rows_max: 0 }),
+                (Some(Listing::Streams), false, Replication::Ignore),
+                (Some(Listing::Names), false, Replication::Ignore),
+                (Some(Listing::Values("pod".to_owned())), false, Replication::Ignore),
                 (
-                    false,
+                    None,
                     false,
                     Replication::Skip { copies: Arc::new(copies), cached: [ChunkId { stream: 1, rows: 2 }].into_iter().collect() },
                 ),
             ] {
                 *ingester.select.answer.lock() = Some(Ok(Answer::default()));
-                let asked = SelectRequest { labels_only, with_objects, replication, ..request(r#"{app="é\n"}"#) };
+                let asked = SelectRequest { listing, with_objects, replication, ..request(r#"{app="é\n"}"#) };
                 let selected = any.select(&tenant(), asked.clone()).await.expect("it answers");
                 assert!(selected.rows.collect::<Vec<_>>().await.is_empty());
                 let (of, came) = ingester.select.asked.lock().take().expect("it was asked");

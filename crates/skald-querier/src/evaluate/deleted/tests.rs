@@ -134,6 +134,16 @@ fn a_stream_leaves_lists_and_statistics_once_all_of_it_is_deleted() {
 }
 
 #[test]
+fn a_label_value_stays_while_any_of_its_streams_does() {
+    let world = World::new(Config::default(), Limits::default());
+    for pod in ["1", "2"] {
+        world.remember(&tenant("t"), &labels(&[("app", "a"), ("pod", pod)]), rows(&[(5, "a line")]));
+    }
+    delete(&world, &tenant("t"), r#"{pod="1"}"#, 0, 100);
+    assert_eq!(surveyed(&world), ("a".to_owned(), 1));
+}
+
+#[test]
 fn a_request_of_a_later_version_fails_only_the_queries_that_it_concerns() {
     let (world, later) = (world(), r#"{app="a"} | stage_of_tomorrow"#);
     delete(&world, &tenant("u"), later, 0, 100);

@@ -7,7 +7,7 @@ use crate::sources::memory::{self, InMemory};
 use crate::sources::reader::Reader;
 use skald_deletes::Deletion;
 use skald_model::{Labels, Rows, TenantId, TimeRange, Timestamp};
-use skald_rpc::Ingester;
+use skald_rpc::{Ingester, Listing};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -63,8 +63,11 @@ impl Deleted {
         reader: &Reader,
         tenant: &TenantId,
         selectors: Vec<String>,
+        listing: Listing,
     ) -> Result<InMemory, QueryError> {
-        let select = |range| memory::select(ingester, reader, tenant, selectors.clone(), range, memory::Part::Labels);
+        // A stream that stands for others might be deleted.
+        let listing = if self.deletions.is_empty() { listing } else { Listing::Streams };
+        let select = |range| memory::select(ingester, reader, tenant, selectors.clone(), range, memory::Part::Labels(listing.clone()));
         let mut in_memory = select(self.range).await?;
         if self.deletions.is_empty() {
             return Ok(in_memory);

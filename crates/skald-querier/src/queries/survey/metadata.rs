@@ -1,7 +1,7 @@
 //! Lists series, label names and label values.
 
 use crate::queries::querier::Querier;
-use crate::queries::survey::{Found, Listing, Stream, Survey};
+use crate::queries::survey::{Found, Stream, Survey};
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
@@ -9,6 +9,7 @@ use crate::sources::tables::label_bytes;
 use rustc_hash::FxHashSet;
 use skald_logql::exec::Selector;
 use skald_model::{Labels, TimeRange, Timestamp};
+use skald_rpc::Listing;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Memory overhead per string, in the set and in the encoded response.
@@ -104,8 +105,8 @@ struct List<M> {
 trait Made: Send + 'static {
     fn add(&mut self, stream: &Stream<'_>);
     fn heap_bytes(&self) -> usize;
-    fn listing(&self) -> Option<Listing> {
-        None
+    fn listing(&self) -> Listing {
+        Listing::Streams
     }
     fn add_text(&mut self, _text: String) {}
 }
@@ -129,7 +130,7 @@ impl<M: Made> Survey for List<M> {
         self.made.heap_bytes()
     }
 
-    fn listing(&self) -> Option<Listing> {
+    fn listing(&self) -> Listing {
         self.made.listing()
     }
 
@@ -195,8 +196,8 @@ impl Made for Texts {
         self.bytes
     }
 
-    fn listing(&self) -> Option<Listing> {
-        Some(self.of.clone().map_or(Listing::Names, Listing::Values))
+    fn listing(&self) -> Listing {
+        self.of.clone().map_or(Listing::Names, Listing::Values)
     }
 
     fn add_text(&mut self, text: String) {

@@ -36,7 +36,7 @@ use skald_index::{IndexedStream, LabelValues, Reference};
 use skald_logql::ast::{MatchOp, Matcher};
 use skald_logql::exec::Selector;
 use skald_model::{DiskId, Labels, Rows, TenantId, TimeRange, Timestamp};
-use skald_rpc::{Ingester, SelectedRows};
+use skald_rpc::{Ingester, Listing, SelectedRows};
 use skald_store::DataObject;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -60,20 +60,13 @@ pub(crate) trait Survey: Send + Any {
     /// Approximate memory use.
     fn heap_bytes(&self) -> usize;
 
-    /// The label listing that answers this survey if all matching streams have entries in the range.
-    fn listing(&self) -> Option<Listing> {
-        None
+    /// What a survey that does not count needs of the streams. An index can list names and values without reading per-stream data.
+    fn listing(&self) -> Listing {
+        Listing::Streams
     }
 
     /// Adds a name or value from the [listing](Survey::listing).
     fn add_text(&mut self, _text: String) {}
-}
-
-/// Label names, or the values of one label. An index can list these without reading per-stream data.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Listing {
-    Names,
-    Values(String),
 }
 
 /// A stream and its tenant.
@@ -178,6 +171,7 @@ impl Querier {
 /// A survey in progress.
 struct Asking {
     counts: bool,
+    listing: Listing,
     reader: Reader,
     range: TimeRange,
     /// The current tenant's deletes.
@@ -197,6 +191,7 @@ impl Asking {
         let held = reader.work.budget().hold_nothing();
         Asking {
             counts: survey.counts(),
+            listing: survey.listing(),
             reader: reader.clone(),
             range,
             deleted: Deleted::new(&[], range),
@@ -218,7 +213,7 @@ impl Asking {
         let selectors = views.iter().map(|view| view.selector().to_string()).collect();
         let in_memory = match self.counts {
             true => memory::select(ingester, &self.reader, tenant, selectors, self.range, memory::Part::Rows).await?,
-            false => self.deleted.streams_in_memory(ingester, &self.reader, tenant, selectors).await?,
+            false => self.deleted.streams_in_memory(ingester, &self.reader, tenant, selectors, self.listing.clone()).await?,
         };
         let _store = self.reader.work.reads_store();
         let tables = Tables::look_up(&self.reader, tenant, self.range, &in_memory, avoid).await;
@@ -350,12 +345,14 @@ impl Asking {
 
     /// Lists names or values straight from the index dictionary, if all its streams have entries in the range and all its objects are live.
     async fn list(&mut self, table: &IndexedTable, chosen: &Chosen) -> Result<Listed, QueryError> {
-        let listing = self.survey.as_deref().and_then(Survey::listing);
         let is_inside = table.index.time_span().is_some_and(|(min, max)| self.range.covers(min, max) && !self.deleted.reaches(min, max));
         let is_readable = !table.unreadable().contains(&true);
-        let Some(listing) = listing.filter(|_| is_inside && is_readable && table.is_whole) else { return Ok(Listed::Nothing) };
+        if !(is_inside && is_readable && table.is_whole) {
+            return Ok(Listed::Nothing);
+        }
         let (pool, selection) = (self.reader.pool.clone(), Some(chosen.selection.as_ref()));
-        let found = match &listing {
+        let found = match &self.listing {
+            Listing::Streams => return Ok(Listed::Nothing),
             Listing::Names => table.index.label_names(selection, pool.as_ref()).await.map(LabelValues::Known),
             Listing::Values(name) => table.index.label_values(name, selection, pool.as_ref()).await,
         };
