@@ -21,6 +21,8 @@ use std::sync::Arc;
 
 /// Bytes of collected entries that are merged in a step.
 const BYTES_PER_STEP: usize = 16;
+/// A query without filters looks at this many objects first, and then at four times as many.
+const OBJECTS_FIRST: usize = 4;
 
 /// A state that keeps the first entries in query direction.
 pub(crate) trait Entries: State {
@@ -108,7 +110,7 @@ impl Querier {
             all.warnings.extend(outcome.warnings);
             all.stats.add(&outcome.stats);
             (all.warnings, all.stats) = std::mem::take(&mut all).joined(sources);
-            if scan.left().is_none_or(|(min, max)| entries.is_settled(min, max)) {
+            if is_cut || scan.left().is_none_or(|(min, max)| entries.is_settled(min, max)) {
                 return Ok(Some((entries, all.warnings, all.stats)));
             }
         }
@@ -122,7 +124,17 @@ async fn first_sources(work: &Work, scan: &mut Scan<'_>, plan: &Arc<LogPlan>) ->
         let (plan, steps) = (plan.clone(), StreamSources::steps(&sources.streams));
         work.steps(steps, move || Ok((cut(&mut sources.streams, &plan), sources)))
     };
-    let (guess, sources) = cut(scan.next_raw().await?, first::cut_loosely).await?;
+    let mut objects = OBJECTS_FIRST;
+    let (guess, sources) = loop {
+        let Some((sources, near_end)) = scan.peek(objects, plan.direction()).await? else {
+            break cut(scan.next_raw().await?, first::cut_loosely).await?;
+        };
+        let (guess, sources) = cut(sources, first::cut_loosely).await?;
+        if guess.is_some_and(|guess| near_end.contains(guess)) {
+            break (guess, sources);
+        }
+        objects *= 4;
+    };
     let (last, sources) = cut(scan.mask(sources).await?, first::cut).await?;
     let is_within = |guess| last.is_some_and(|last| if plan.direction() == Direction::Forward { last <= guess } else { last >= guess });
     Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))

@@ -94,6 +94,15 @@ impl Scan<'_> {
         sources.drop_ruled_out(work).await
     }
 
+    /// Like [`Scan::next_raw`] for the near end of the range, which only about so many `objects` reach. Returns that too. The scan stays where
+    /// it is. `None` if that would save little.
+    pub(crate) async fn peek(&self, objects: usize, direction: Direction) -> Result<Option<(Sources, TimeRange)>, QueryError> {
+        let near_end = self.days.near_end(objects, self.range, direction).filter(|_| !self.is_at_once);
+        let Some(near_end) = near_end else { return Ok(None) };
+        let sources = copies::leave_out(&self.reader, self.days.peek(&self.reader, near_end).await?).await?;
+        Ok(Some((sources.drop_ruled_out(self.caller.work()).await?, near_end)))
+    }
+
     /// The second half: masks duplicates and deleted rows.
     pub(crate) async fn mask(&self, sources: Sources) -> Result<Sources, QueryError> {
         let _timer = self.caller.work().time(Step::Overlap);

@@ -15,6 +15,7 @@ use skald_logql::plan::Direction;
 use skald_model::{Day, TenantId, TimeRange, Timestamp};
 use skald_rpc::Ingester;
 use skald_store::Table;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
@@ -142,16 +143,42 @@ impl Days {
 
     async fn list(&mut self, count: usize, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
         let batch: Vec<Stretch> = self.left.drain(..count.min(self.left.len())).collect();
-        let mut tables: Vec<_> = self.tenants.iter().map(|asked| (asked.clone(), Vec::new())).collect();
-        batch.iter().flat_map(|stretch| &stretch.tables).for_each(|(tenant, table)| tables[*tenant].1.push(table.clone()));
         let memory = self.memory.take_if(|_| batch.iter().any(|stretch| stretch.has_memory));
-        let mut sources = gather::gather(reader, tables, memory, range).await?;
-        sources.stats.unreadable += self.missing.len() as u64;
-        sources.warnings.append(&mut self.missing);
+        let mut sources = self.gather(reader, &batch, memory, range).await?;
+        self.missing.clear();
         sources.whole_days = batch.iter().filter_map(|stretch| stretch.stored).filter(|day| day.is_inside(range)).collect();
         self.listed.stretches += batch.len();
         self.listed.stored_bytes += batch.iter().map(Stretch::stored_bytes).sum::<u64>();
         self.listed.held_bytes += sources.held.iter().map(Held::bytes).sum::<u64>();
+        Ok(sources)
+    }
+
+    /// The near end of `range` that only the first `objects` of the next days reach. `None` unless that leaves out as many again.
+    pub(crate) fn near_end(&self, objects: usize, range: TimeRange, direction: Direction) -> Option<TimeRange> {
+        let known = self.left.front()?.tables.iter().flat_map(|(_, table)| &table.objects).filter_map(|object| object.rows());
+        let mut known: Vec<_> = known.filter(|rows| range.overlaps(rows.min_time, rows.max_time)).collect();
+        (known.len() >= 2 * objects).then(|| match direction {
+            Direction::Forward => TimeRange { end: known.select_nth_unstable_by_key(objects, |rows| rows.min_time).1.min_time, ..range },
+            Direction::Backward => {
+                let (_, next, _) = known.select_nth_unstable_by_key(objects, |rows| Reverse(rows.max_time));
+                TimeRange { start: Timestamp(next.max_time.0.saturating_add(1)), ..range }
+            }
+        })
+    }
+
+    /// Lists a [near end](Days::near_end), and leaves its days to be listed again.
+    pub(crate) async fn peek(&self, reader: &Reader, near_end: TimeRange) -> Result<Sources, QueryError> {
+        let batch: Vec<Stretch> = self.left.front().cloned().into_iter().collect();
+        let memory = self.memory.as_ref().filter(|_| batch.iter().any(|stretch| stretch.has_memory));
+        self.gather(reader, &batch, memory.map(|memory| memory.part(near_end, reader.work.budget())).transpose()?, near_end).await
+    }
+
+    async fn gather(&self, reader: &Reader, batch: &[Stretch], memory: Option<Builder>, range: TimeRange) -> Result<Sources, QueryError> {
+        let mut tables: Vec<_> = self.tenants.iter().map(|asked| (asked.clone(), Vec::new())).collect();
+        batch.iter().flat_map(|stretch| &stretch.tables).for_each(|(tenant, table)| tables[*tenant].1.push(table.clone()));
+        let mut sources = gather::gather(reader, tables, memory, range).await?;
+        sources.stats.unreadable += self.missing.len() as u64;
+        sources.warnings.extend_from_slice(&self.missing);
         Ok(sources)
     }
 

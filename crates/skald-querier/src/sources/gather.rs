@@ -153,6 +153,17 @@ impl Builder {
         &self.sources
     }
 
+    /// A copy of the runs that reach into `range`. Their rows stay charged to this one.
+    pub(super) fn part(&self, range: TimeRange, budget: &Budget) -> Result<Self, QueryError> {
+        let mut part = Builder::new(range, budget);
+        for StreamSources { labels, runs } in &self.sources.streams {
+            let runs: Vec<RunSource> = runs.iter().filter(|run| range.overlaps(run.min, run.max)).cloned().collect();
+            part.held.grow(runs.len() as u64 * RUN_BYTES)?;
+            part.stream(labels).runs = runs;
+        }
+        Ok(part)
+    }
+
     fn finish(mut self) -> Sources {
         self.sources.held.push(self.held);
         self.sources

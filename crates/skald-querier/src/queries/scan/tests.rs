@@ -76,6 +76,11 @@ fn hours(answer: &Answer) -> Vec<i64> {
     hours
 }
 
+/// Without a manifest, the times of an object are known once it has been opened.
+fn open_all(world: &World) {
+    ask(world, request(HOURLY, 0, 24)).expect("answered");
+}
+
 #[test]
 fn a_log_query_opens_no_days_beyond_those_that_fill_its_limit() {
     let world = world(20, 3, Config::default(), Limits::default());
@@ -85,6 +90,23 @@ fn a_log_query_opens_no_days_beyond_those_that_fill_its_limit() {
             let answer = ask(&world, QueryRequest { forward, limit, ..request(text, 0, 480) }).expect("answered");
             assert_eq!((hours(&answer), answer.stats.footers), (want, objects), "{text} {forward} {limit}");
         }
+    }
+}
+
+#[test]
+fn a_log_query_without_filters_opens_few_objects_of_a_day() {
+    let mut world = World::new(Config::default(), Limits::default());
+    (0..24).for_each(|hour| store(&mut world, (0..50).map(|stream| (stream, hour))));
+    remember(&world, [(0, 23), (0, 23), (50, 23), (50, 0)]);
+    open_all(&world);
+    for (text, forward, limit, want, objects) in [
+        (r#"{app=~"00[0-4]."}"#, false, 5, vec![23; 5], 4),
+        (r#"{app=~"00[0-4]."}"#, true, 5, vec![0; 5], 4),
+        (r#"{app="0000"}"#, false, 3, vec![21, 22, 23], 24),
+        (r#"{app=~"00.."}"#, false, 2, vec![23; 2], 24),
+    ] {
+        let answer = ask(&world, QueryRequest { forward, limit, ..request(text, 0, 24) }).expect("answered");
+        assert_eq!((hours(&answer), answer.stats.footers), (want, objects), "{text} {forward} {limit}");
     }
 }
 
@@ -180,6 +202,28 @@ fn change() -> impl Strategy<Value = Change> {
 
 proptest! {
     #![proptest_config(skald_testkit::property(48))]
+
+    #[test]
+    fn the_first_entries_of_many_objects_come_once(
+        objects in prop::collection::vec((0..22i64, prop::collection::vec((0..12usize, 0..3i64), 4..20)), 8..40),
+        (from, length, limit) in (-2..8i64, 10..30i64, 1..4usize),
+    ) {
+        let (mut world, mut all) = (World::new(Config::default(), Limits::default()), BTreeSet::<Entry>::new());
+        for (number, (first, entries)) in objects.into_iter().enumerate() {
+            let entries: Vec<Entry> = entries.into_iter().map(|(stream, hour)| (stream, first + hour)).collect();
+            all.extend(&entries);
+            world.disk = DiskId(number as u128 % 2);
+            if number == 0 { remember(&world, entries) } else { store(&mut world, entries) }
+        }
+        open_all(&world);
+        let mut want: Vec<i64> = all.iter().map(|(_, hour)| *hour).filter(|hour| (from..from + length).contains(hour)).collect();
+        want.sort_unstable();
+        for forward in [true, false] {
+            let answer = ask(&world, QueryRequest { forward, limit: limit as _, ..request(ALL, from, from + length) }).expect("answered");
+            let limit = limit.min(want.len());
+            prop_assert_eq!(hours(&answer), if forward { &want[..limit] } else { &want[want.len() - limit..] });
+        }
+    }
 
     #[test]
     fn answers_over_many_days_have_each_entry_once(steps in prop::collection::vec((change(), -30i64..100, 1i64..220, 1u64..12), 1..16)) {
