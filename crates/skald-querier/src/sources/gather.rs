@@ -115,7 +115,7 @@ pub(super) async fn gather(
 fn may_have_replicas(objects: &[(Arc<DataObject>, StreamChoice)], in_memory: &InMemory, range: TimeRange) -> bool {
     let is_read = |object: &&Arc<DataObject>| {
         let needed = in_memory.needed_of(object, range);
-        !needed.is_empty() && object.rows().is_none_or(|rows| needed.overlaps(rows.min_time, rows.max_time))
+        !needed.is_empty() && tables::may_reach(object, needed)
     };
     let mut disks = objects.iter().map(|(object, _)| object).filter(is_read).filter_map(|object| object.name.disk());
     disks.next().is_some_and(|first| disks.any(|disk| disk != first))

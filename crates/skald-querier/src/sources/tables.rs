@@ -185,6 +185,11 @@ async fn open_index(reader: &Reader, table: Arc<Table>, avoid: &HashSet<String>)
     (table, open)
 }
 
+/// False if the object is known to have no rows in `range`.
+pub(crate) fn may_reach(object: &DataObject, range: TimeRange) -> bool {
+    object.rows().is_none_or(|rows| range.overlaps(rows.min_time, rows.max_time))
+}
+
 /// The result of opening an object.
 pub(crate) enum Opened {
     Matched(Matched),

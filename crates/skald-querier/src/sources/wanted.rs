@@ -108,7 +108,7 @@ pub(crate) async fn objects(
         }
     }
     objects.extend(tables.others.into_iter().map(|object| (object, StreamChoice::Among(choose.clone()))));
-    objects.retain(|(object, _)| object.rows().is_none_or(|rows| range.overlaps(rows.min_time, rows.max_time)));
+    objects.retain(|(object, _)| tables::may_reach(object, range));
     sources.stats.footers += objects.len() as u64;
     sources.stats.unreadable += tables.warnings.len() as u64;
     sources.warnings.extend(tables.warnings);

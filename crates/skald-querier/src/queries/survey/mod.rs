@@ -9,6 +9,7 @@
 mod copies;
 mod deleted;
 pub(crate) mod detected_labels;
+mod examples;
 pub(crate) mod index_stats;
 pub(crate) mod metadata;
 pub(crate) mod volume;
@@ -29,6 +30,7 @@ use crate::sources::tables::{self, Choose, IndexedTable, Matched, Opened, Stream
 use crate::sources::tenants::View;
 use copies::OneCopy;
 use deleted::Deleted;
+use examples::Examples;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use skald_block::StreamTable;
@@ -222,18 +224,27 @@ impl Asking {
         if let Some(Silent { table }) = self.add_indexed(views, &tables.indexed).await? {
             return Ok(Some(tables.indexed[table].index.file().name().to_owned()));
         }
-        let of_views = views.clone();
-        let choose = move |table: &StreamTable| match &*of_views {
-            [view] => tables::matching_streams(table, view.selector(), &[]),
-            views => {
-                let found = views.iter().flat_map(|view| tables::matching_streams(table, view.selector(), &[]));
-                found.collect::<BTreeSet<u32>>().into_iter().collect()
-            }
-        };
-        let choose: Arc<Choose> = Arc::new(choose);
-        let others = tables.others.into_iter().map(|object| (object, StreamChoice::Among(choose.clone()))).collect();
-        self.add_objects(views, others).await?;
+        self.add_objects(views, self.with_choice(views, tables.others)).await?;
         Ok(None)
+    }
+
+    /// Pairs unindexed objects with the way to find their streams.
+    fn with_choice(&self, views: &Arc<[View]>, objects: Vec<Arc<DataObject>>) -> Vec<(Arc<DataObject>, StreamChoice)> {
+        let examples = Arc::new(Examples::new(match &self.listing {
+            // The objects do not have this label, though their streams get it.
+            Listing::Values(name) if views[0].may_add(name) => Listing::Streams,
+            listing => listing.clone(),
+        }));
+        let [of_cut, of_whole] = [false, true].map(|all_count| -> Arc<Choose> {
+            let (views, examples) = (views.clone(), examples.clone());
+            Arc::new(move |table| examples.among(table, matching_any(table, &views), all_count))
+        });
+        let is_whole = |min, max| self.range.covers(min, max) && !self.deleted.reaches(min, max);
+        let with_choice = |object: Arc<DataObject>| {
+            let choose = if object.rows().is_some_and(|rows| is_whole(rows.min_time, rows.max_time)) { &of_whole } else { &of_cut };
+            (object, StreamChoice::Among(choose.clone()))
+        };
+        objects.into_iter().filter(|object| tables::may_reach(object, self.range)).map(with_choice).collect()
     }
 
     /// Runs `job` on the survey in the CPU pool, then charges the survey's new size to the budget.
@@ -455,6 +466,17 @@ impl Asking {
             Ok(())
         };
         self.compute(steps, add).await
+    }
+}
+
+/// The streams that match the selector of any view, ascending.
+fn matching_any(table: &StreamTable, views: &[View]) -> Vec<u32> {
+    match views {
+        [view] => tables::matching_streams(table, view.selector(), &[]),
+        views => {
+            let found = views.iter().flat_map(|view| tables::matching_streams(table, view.selector(), &[]));
+            found.collect::<BTreeSet<u32>>().into_iter().collect()
+        }
     }
 }
 
