@@ -9,6 +9,9 @@ use regex::Regex;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// Files that are checked at the same time.
+const CLIENTS: usize = 4;
+
 /// Substrings searched for in every file, in addition to some from the file itself.
 const NEEDLES: [&str; 12] =
     ["error", "ERROR", " ", "a", "10.", "the same line again", "\r", "\t", "ошибка", "ß", "\u{fffd}", "no such text"];
@@ -158,7 +161,13 @@ fn show(files: &[LogFile]) {
         assert!(ran.stderr.contains(&format!("sent {} lines", file.lines.len())), "{}", ran.stderr);
         assert_eq!(ran.stderr.contains("were not UTF-8"), !file.is_utf8, "{}", ran.stderr);
     }
-    let check_all = |server: &Server, when: &str| files.iter().for_each(|file| check(server, file, when));
+    let check_all = |server: &Server, when: &str| {
+        std::thread::scope(|scope| {
+            for files in files.chunks(files.len().div_ceil(CLIENTS)) {
+                scope.spawn(|| files.iter().for_each(|file| check(server, file, when)));
+            }
+        });
+    };
     check_all(&server, "in memory");
     server.kill();
     server.restart();

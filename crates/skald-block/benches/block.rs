@@ -10,7 +10,12 @@ use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, 
 use std::hint::black_box;
 use std::time::Duration;
 
-const ROWS: u64 = 50_000;
+/// `cargo test` runs each benchmark once, unoptimised, on a fiftieth of the data.
+const SCALE: u64 = if cfg!(debug_assertions) { 1 } else { 50 };
+const ROWS: u64 = 1_000 * SCALE;
+/// Of each stream in an object that is joined.
+const JOINED_ROWS: u64 = 50 * SCALE;
+const MANY_STREAMS: u64 = 2_000 * SCALE;
 
 fn mix(x: u64) -> u64 {
     let x = (x ^ x >> 31).wrapping_mul(0x9E37_79B9_7F4A_7C15);
@@ -81,11 +86,11 @@ fn joins(c: &mut Criterion) {
     let mut group = c.benchmark_group("join of six objects");
     for (name, times) in [("apart in time", 1), ("alternating", 6), ("each twice", 0)] {
         let rows_of = |object: u64| match times {
-            0 => access_log(object / 2 * 2_500, 2_500),
-            1 => access_log(object * 2_500, 2_500),
+            0 => access_log(object / 2 * JOINED_ROWS, JOINED_ROWS),
+            1 => access_log(object * JOINED_ROWS, JOINED_ROWS),
             _ => {
-                let all = access_log(0, 6 * 2_500);
-                all.gather(&(0..2_500).map(|i| (6 * i + object) as u32).collect::<Vec<_>>())
+                let all = access_log(0, 6 * JOINED_ROWS);
+                all.gather(&(0..JOINED_ROWS).map(|i| (6 * i + object) as u32).collect::<Vec<_>>())
             }
         };
         let stream = |i: u64| Labels::from_pairs([("app", format!("app-{i:02}"))]).expect("one label");
@@ -100,8 +105,8 @@ fn joins(c: &mut Criterion) {
         });
     }
     group.finish();
-    let tiny = many_streams(100_000);
-    c.bench_function("join of two objects of the same 100000 streams of one row", |b| {
+    let tiny = many_streams(MANY_STREAMS);
+    c.bench_function(&format!("join of two objects of the same {MANY_STREAMS} streams of one row"), |b| {
         b.iter(|| {
             let inputs = ["one", "two"].map(|name| JoinInput { name: name.into(), object: &tiny });
             join_objects(black_box(&inputs), info(), WriterOptions::default()).expect("sound").bytes.len()
@@ -115,7 +120,7 @@ fn sorted(rows: Rows) -> Rows {
 
 #[allow(clippy::print_stdout, reason = "a benchmark says what it measured")]
 fn footers_of_many_streams(c: &mut Criterion) {
-    for count in [100_000, 1_000_000] {
+    for count in [MANY_STREAMS, 10 * MANY_STREAMS] {
         let many = many_streams(count);
         let slice = |range: std::ops::Range<u64>| many.slice(range.start as usize..range.end as usize);
         let trailer = Trailer::parse(&many, many.len() as u64).expect("just written");
