@@ -74,6 +74,11 @@ impl Known {
         self.done.push_back(position);
     }
 
+    /// The finished files that a target read from `path`.
+    pub(crate) fn done_at(&self, key: &str, path: &Path) -> impl Iterator<Item = Fingerprint> {
+        self.done.iter().filter(move |position| *position.target_key == *key && position.path == path).map(|position| position.fingerprint)
+    }
+
     /// Removes and returns what is known about a file.
     pub(crate) fn take(&mut self, sought: &Sought<'_>) -> Begin {
         if let Some(at) = self.done.iter().position(|position| sought.is_own(position))

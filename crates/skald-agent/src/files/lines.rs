@@ -200,7 +200,11 @@ impl Lines for FileLines {
     }
 
     fn closed(&mut self, id: FileId, position: &FilePosition, why: Closed) {
-        debug!(path = %position.path.display(), offset = position.offset, ?why, "file is not read any more");
+        let (path, offset) = (position.path.display(), position.offset);
+        match why {
+            Closed::Lost => info!(%path, offset, "a file is gone, with anything that it had beyond this offset"),
+            _ => debug!(%path, offset, ?why, "file is not read any more"),
+        }
         self.refused.remove(&id);
         self.holding.remove(&id);
         let mut entries = Vec::new();

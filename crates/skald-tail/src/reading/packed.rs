@@ -7,7 +7,9 @@ use crate::tailer::{Flow, Lines};
 use crate::target::Format;
 use crate::unpack::Unpacker;
 use skald_model::Timestamp;
+use std::fs::Metadata;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +37,7 @@ impl Reading {
 
     pub(super) fn packed_turn(&mut self, path: &Path, format: Format, turns: &mut Turns, lines: &mut dyn Lines) -> io::Result<Turn> {
         if matches!(self.content, Content::Unpacked) {
-            if std::fs::metadata(path)?.len() == self.size {
+            if self.size_of(&std::fs::metadata(path)?)? == self.size {
                 return Ok(Turn::End);
             }
             self.content = Content::Closed;
@@ -48,7 +50,7 @@ impl Reading {
                 return Ok(Turn::Replaced);
             }
             let (file, meta) = siblings::open(path)?;
-            self.size = meta.len();
+            self.size = self.size_of(&meta)?;
             self.content = Content::Unpacking(Box::new(Unpacker::new(file, format)?), turns.unpacking.clone());
         }
         let Content::Unpacking(mut unpacker, held) = std::mem::replace(&mut self.content, Content::Unpacked) else { return Ok(Turn::End) };
@@ -57,6 +59,11 @@ impl Reading {
             self.content = Content::Unpacking(unpacker, held);
         }
         Ok(turn)
+    }
+
+    /// Fails if a rotated archive has passed its name on to another.
+    fn size_of(&self, meta: &Metadata) -> io::Result<u64> {
+        if self.packed_as.is_some() && meta.ino() != self.inode { Err(io::ErrorKind::NotFound.into()) } else { Ok(meta.len()) }
     }
 
     /// Emits a piece. Reading stops at corrupt data and resumes when the file changes.

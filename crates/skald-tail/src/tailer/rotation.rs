@@ -13,6 +13,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 impl Tailer {
     /// Locates the files that left their paths in this round.
@@ -67,7 +68,8 @@ impl Tailer {
         let Some(reading) = self.readings.get_mut(&id) else { return };
         reading.content = Content::Closed;
         let (target, path, is_at) = (reading.target.clone(), reading.path.clone(), reading.is_at());
-        if is_at && reading.fingerprint.len >= STRONG_BYTES && self.find_copy(id) {
+        let has_copy = is_at && reading.fingerprint.len >= STRONG_BYTES && self.find_copy(id);
+        if has_copy {
             self.leave_paths(id);
             if let Some(reading) = self.readings.get_mut(&id) {
                 reading.place = Place::Gone { since: self.turns.now };
@@ -78,6 +80,9 @@ impl Tailer {
         }
         if is_at {
             self.begin(&target, path, Start::At(0), lines);
+        }
+        if has_copy {
+            self.begin_between(id, lines);
         }
     }
 
@@ -121,7 +126,8 @@ impl Tailer {
 
     fn adopt_rotated(&self, reading: &mut Reading, path: &Path) -> bool {
         let mut rotated = siblings::rotated(path);
-        rotated.retain(|sibling| !self.is_read(&reading.target, sibling));
+        let is_own = |sibling: &Sibling| reading.packed_as.is_some() && sibling.inode == reading.inode;
+        rotated.retain(|sibling| is_own(sibling) || !self.is_read(&reading.target, sibling));
         let Some(sibling) = siblings::by_content(&rotated, reading.fingerprint, reading.offset) else { return false };
         match sibling.format {
             None => self.adopt(reading, &sibling.path).unwrap_or(false),
@@ -162,16 +168,8 @@ impl Tailer {
     /// Starts reading files that followed this reading's file at its path, but were rotated away before being seen.
     pub(super) fn begin_between(&mut self, id: FileId, lines: &mut dyn Lines) {
         let Some(reading) = self.readings.get(&id) else { return };
-        let Some(own) = content_meta(reading) else { return };
-        let (target, path, fingerprint, packed) =
-            (reading.target.clone(), reading.path.clone(), reading.fingerprint, reading.packed_as.is_some());
-        let mut between = siblings::rotated(reading.real_path());
-        between.retain(|sibling| {
-            sibling.inode != own.ino()
-                && !self.is_read(&target, sibling)
-                && is_younger(sibling, &own, packed)
-                && !is_copy(sibling, fingerprint)
-        });
+        let Some(between) = self.between(reading) else { return };
+        let (target, path) = (reading.target.clone(), reading.path.clone());
         let mut newest = None;
         for sibling in between {
             // Siblings come newest first and each goes to the front of the queue, so the oldest is read first.
@@ -189,6 +187,34 @@ impl Tailer {
             self.ready.retain(|other| *other != id);
             self.ready.push_front(id);
         }
+    }
+
+    /// The rotated files that came after that of `reading` and that nobody reads, newest first. `None` if its file is not at hand.
+    fn between(&self, reading: &Reading) -> Option<Vec<Sibling>> {
+        let (own, is_packed) = (content_meta(reading)?, reading.packed_as.is_some());
+        let mut younger = siblings::rotated(reading.real_path());
+        younger.retain(|sibling| {
+            sibling.inode != own.ino() && !self.is_read(&reading.target, sibling) && is_younger(sibling, &own, is_packed)
+        });
+        let (copies, mut between): (Vec<_>, Vec<_>) = younger.into_iter().partition(|sibling| is_copy(sibling, reading.fingerprint));
+        let own_packed = if is_packed { own.created().ok() } else { copies.iter().find_map(|copy| copy.format.and(copy.created)) };
+        between.retain(|sibling| !was_packed_before(sibling, own_packed.or_else(|| deleted_at(&own))) && !self.is_spare(reading, sibling));
+        Some(between)
+    }
+
+    /// Whether the lines of a rotated file come from elsewhere: from the file that is still being copied or compressed to it, or from one
+    /// that was read at the same path.
+    fn is_spare(&self, reading: &Reading, sibling: &Sibling) -> bool {
+        if sibling.format.is_none() {
+            let head =
+                siblings::open(reading.real_path()).ok().filter(|(_, meta)| sibling.size <= meta.len()).map(|(file, _)| Head::of(&file));
+            return matches!(head, Some(Ok(head)) if is_copy(sibling, Fingerprint::of(head.bytes())));
+        }
+        let is_before = |other: &Reading| other.target.number == reading.target.number && other.path == reading.path && !other.is_at();
+        let open = self.readings.values().filter(|other| is_before(other)).map(|other| other.fingerprint);
+        let mut read = open.chain(self.known.done_at(&reading.target.key, &reading.path)).filter(|other| other.len >= STRONG_BYTES);
+        let plain = sibling.path.with_extension("");
+        (plain != reading.real_path() && plain.exists()) || read.any(|other| siblings::begins_with(sibling, other))
     }
 
     fn rotated_reading(&mut self, target: &Arc<Target>, path: &Arc<Path>, sibling: &Sibling) -> Option<Reading> {
@@ -237,7 +263,7 @@ fn is_restored(reading: &Reading, position: &FilePosition) -> bool {
 fn content_meta(reading: &Reading) -> Option<Metadata> {
     match (&reading.content, &reading.packed_as) {
         (Content::Plain(open), _) => open.file.metadata().ok(),
-        (_, Some(packed)) => fs::metadata(&packed.0).ok(),
+        (_, Some(packed)) => fs::metadata(&packed.0).ok().filter(|meta| meta.ino() == reading.inode),
         _ => None,
     }
 }
@@ -248,6 +274,18 @@ fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
     let (born, own_born) = (sibling.created, own.created().ok());
     let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
     own.modified().is_ok_and(|own| sibling.modified >= own) && !born_before
+}
+
+/// Whether an archive only looks younger than a file that was compressed or deleted at `own`, if at all. The kubelet and most logging
+/// libraries date an archive by its compression, and they compress and delete the oldest file first.
+fn was_packed_before(sibling: &Sibling, own: Option<SystemTime>) -> bool {
+    let packed = sibling.created.filter(|created| sibling.format.is_some() && *created < sibling.modified);
+    packed.is_some_and(|packed| own.is_none_or(|own| packed < own))
+}
+
+fn deleted_at(meta: &Metadata) -> Option<SystemTime> {
+    let changed = Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec() as u32);
+    SystemTime::UNIX_EPOCH.checked_add(changed).filter(|_| meta.nlink() == 0)
 }
 
 /// Whether a rotated file appears to be a copy of the one with `fingerprint`.

@@ -120,6 +120,29 @@ impl Bench {
         self.remove(name);
     }
 
+    /// Writes an archive as the kubelet and logging libraries do, with the time of its own last write. Leaves the file.
+    fn begin_gzip(&self, name: &str) {
+        self.tick();
+        self.write(&format!("{name}.gz"), "");
+        self.tick();
+        self.append(&format!("{name}.gz"), pack(crate::Format::Gzip, &fs::read(self.path(name)).unwrap()));
+        self.tick();
+    }
+
+    fn gzip_anew(&self, name: &str) {
+        self.begin_gzip(name);
+        self.remove(name);
+    }
+
+    /// Waits until the file system's clock advances.
+    fn tick(&self) {
+        let now = || tempfile::tempfile_in(self.dir.path()).unwrap().metadata().unwrap().modified().unwrap();
+        let before = now();
+        while now() == before {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
     /// Advances the clock by `wait` and runs rounds until idle.
     fn after(&mut self, wait: Duration) -> &mut Self {
         self.now += wait;

@@ -5,16 +5,37 @@ use proptest::prelude::*;
 
 #[derive(Debug, Clone)]
 enum Step {
-    Write { file: usize, lines: usize, cut: bool },
-    Rename { file: usize },
-    RenameAndPack { file: usize },
-    Truncate { file: usize },
-    CopyAndTruncate { file: usize },
-    Replace { file: usize },
-    Delete { file: usize },
+    Write {
+        file: usize,
+        lines: usize,
+        cut: bool,
+    },
+    Rename {
+        file: usize,
+    },
+    /// Half of a compression of the oldest rotated file: the archive is written, or the file removed.
+    Pack {
+        file: usize,
+    },
+    Truncate {
+        file: usize,
+    },
+    CopyAndTruncate {
+        file: usize,
+    },
+    Replace {
+        file: usize,
+    },
+    Delete {
+        file: usize,
+    },
     Read,
-    ReadAfter { seconds: u64 },
-    Room { lines: usize },
+    ReadAfter {
+        seconds: u64,
+    },
+    Room {
+        lines: usize,
+    },
     SavePositions,
     Restart,
 }
@@ -23,8 +44,8 @@ fn step(restarts: bool) -> impl Strategy<Value = Step> {
     let file = 0..3_usize;
     let common = prop_oneof![
         6 => (file.clone(), 1..30_usize, any::<bool>()).prop_map(|(file, lines, cut)| Step::Write { file, lines, cut }),
-        2 => file.clone().prop_map(|file| Step::Rename { file }),
-        1 => file.clone().prop_map(|file| Step::RenameAndPack { file }),
+        3 => file.clone().prop_map(|file| Step::Rename { file }),
+        4 => file.clone().prop_map(|file| Step::Pack { file }),
         1 => file.clone().prop_map(|file| Step::Truncate { file }),
         1 => file.clone().prop_map(|file| Step::CopyAndTruncate { file }),
         1 => file.clone().prop_map(|file| Step::Replace { file }),
@@ -44,6 +65,10 @@ struct World {
     /// Bytes that the writer has not written of its last line yet.
     open: [String; 3],
     rotations: usize,
+    /// The rotated files that are not compressed, oldest first.
+    unpacked: [VecDeque<String>; 3],
+    /// Whether an archive gets the time of its file.
+    keeps_times: bool,
     saved: Vec<FilePosition>,
     /// Which files were there when the process was started again.
     restarted_with: [bool; 3],
@@ -82,10 +107,10 @@ impl World {
         }
     }
 
-    fn rotate(&mut self, file: usize) -> Option<String> {
+    fn rotate(&mut self, file: usize) {
         self.end_line(file);
         if !self.exists(file) {
-            return None;
+            return;
         }
         if !self.is_known(file) {
             // A file that was never seen at its path is not tracked.
@@ -94,7 +119,25 @@ impl World {
         self.rotations += 1;
         let rotated = format!("{file}.log.2026{:04}", self.rotations);
         self.bench.rename(&Self::name(file), &rotated);
-        Some(rotated)
+        self.unpacked[file].push_back(rotated);
+        self.bench.tick();
+    }
+
+    fn pack(&mut self, file: usize) {
+        // A file that is known only as an empty one cannot be recognised in an archive.
+        if self.saved.iter().chain(self.bench.sink.starts.values()).any(|position| position.fingerprint.len == 0) {
+            self.read_all();
+            self.saved = self.positions();
+        }
+        let Some(oldest) = self.unpacked[file].front() else { return };
+        if self.keeps_times {
+            self.bench.gzip(oldest);
+        } else if self.bench.path(&format!("{oldest}.gz")).exists() {
+            self.bench.remove(oldest);
+        } else {
+            return self.bench.begin_gzip(oldest);
+        }
+        self.unpacked[file].pop_front();
     }
 
     fn read_all(&mut self) {
@@ -105,14 +148,8 @@ impl World {
     fn apply(&mut self, step: &Step) {
         match *step {
             Step::Write { file, lines, cut } => self.write(file, lines, cut),
-            Step::Rename { file } => drop(self.rotate(file)),
-            Step::RenameAndPack { file } => {
-                self.read_all();
-                if let Some(rotated) = self.rotate(file) {
-                    self.bench.go();
-                    self.bench.gzip(&rotated);
-                }
-            }
+            Step::Rename { file } => self.rotate(file),
+            Step::Pack { file } => self.pack(file),
             Step::Truncate { file } => {
                 self.end_line(file);
                 // Bytes that are neither read nor copied are lost.
@@ -131,6 +168,8 @@ impl World {
                     self.rotations += 1;
                     let copy = format!("{file}.log.2026{:04}", self.rotations);
                     fs::copy(self.bench.path(&Self::name(file)), self.bench.path(&copy)).unwrap();
+                    self.unpacked[file].push_back(copy);
+                    self.bench.tick();
                     self.bench.write(&Self::name(file), "");
                     self.bench.go();
                 }
@@ -179,12 +218,14 @@ impl World {
     }
 }
 
-fn run(steps: &[Step], inotify: bool) -> (Vec<String>, Vec<String>) {
+fn run(steps: &[Step], inotify: bool, keeps_times: bool) -> (Vec<String>, Vec<String>) {
     let mut world = World {
         bench: Bench::new("*.log", inotify),
         written: 0,
         open: Default::default(),
         rotations: 0,
+        unpacked: Default::default(),
+        keeps_times,
         saved: Vec::new(),
         restarted_with: [false; 3],
     };
@@ -203,8 +244,8 @@ fn run(steps: &[Step], inotify: bool) -> (Vec<String>, Vec<String>) {
 }
 
 /// Returns the lost lines and the duplicates.
-fn faults(steps: &[Step], inotify: bool) -> (Vec<String>, Vec<String>) {
-    let (lines, written) = run(steps, inotify);
+fn faults(steps: &[Step], inotify: bool, keeps_times: bool) -> (Vec<String>, Vec<String>) {
+    let (lines, written) = run(steps, inotify, keeps_times);
     let mut counts: BTreeMap<String, i32> = written.into_iter().map(|line| (line, 0)).collect();
     lines.into_iter().for_each(|line| *counts.entry(line).or_default() += 1);
     let with = |wanted: fn(i32) -> bool| counts.iter().filter(|(_, count)| wanted(**count)).map(|(line, _)| line.clone()).collect();
@@ -215,12 +256,12 @@ proptest! {
     #![proptest_config(skald_testkit::property(48))]
 
     #[test]
-    fn each_line_comes_once(steps in prop::collection::vec(step(false), 1..60), inotify: bool) {
-        prop_assert_eq!(faults(&steps, inotify), (vec![], vec![]));
+    fn each_line_comes_once(steps in prop::collection::vec(step(false), 1..60), inotify: bool, keeps_times: bool) {
+        prop_assert_eq!(faults(&steps, inotify, keeps_times), (vec![], vec![]));
     }
 
     #[test]
-    fn no_line_is_missing_after_restarts(steps in prop::collection::vec(step(true), 1..60), inotify: bool) {
-        prop_assert_eq!(faults(&steps, inotify).0, Vec::<String>::new());
+    fn no_line_is_missing_after_restarts(steps in prop::collection::vec(step(true), 1..60), inotify: bool, keeps_times: bool) {
+        prop_assert_eq!(faults(&steps, inotify, keeps_times).0, Vec::<String>::new());
     }
 }

@@ -219,6 +219,109 @@ fn files_that_were_rotated_twice_between_two_looks_are_all_read() {
 }
 
 #[test]
+fn an_older_file_that_is_compressed_after_the_last_write_is_not_read_again() {
+    for (restarts, packs_both) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut bench = Bench::new("a.log", true);
+        bench.write("a.log", text(0, 2));
+        bench.go().rename("a.log", "a.log.20260101");
+        bench.write("a.log", text(2, 2));
+        assert_eq!(bench.drain().drain().taken_sorted(), texts(0, 4));
+        bench.append("a.log", text(4, 1));
+        bench.gzip_anew("a.log.20260101");
+        bench.rename("a.log", "a.log.20260102");
+        bench.write("a.log", text(5, 1));
+        if packs_both {
+            bench.gzip_anew("a.log.20260102");
+        }
+        if restarts {
+            bench.restart();
+        }
+        assert_eq!(bench.drain().drain().taken_sorted(), texts(4, 2), "{restarts} {packs_both}");
+    }
+}
+
+#[test]
+fn a_file_that_came_and_was_compressed_between_two_looks_is_read() {
+    for (restarts, deletes_first) in [(false, false), (false, true), (true, false)] {
+        let mut bench = Bench::new("a.log", true);
+        bench.write("a.log", text(0, 2));
+        bench.go();
+        for day in 1..3 {
+            bench.rename("a.log", &format!("a.log.2026010{day}"));
+            bench.write("a.log", text(2 * day, 2));
+            bench.gzip_anew(&format!("a.log.2026010{day}"));
+        }
+        if deletes_first {
+            bench.remove("a.log.20260101.gz");
+        }
+        if restarts {
+            bench.restart();
+        }
+        assert_eq!(bench.drain().drain().taken_sorted(), texts(0, 6), "{restarts} {deletes_first}");
+    }
+}
+
+#[test]
+fn a_file_that_is_being_compressed_is_read_once() {
+    let mut bench = Bench::new("a.log", true);
+    bench.write("a.log", text(0, 2));
+    bench.go().rename("a.log", "a.log.20260101");
+    bench.write("a.log", text(2, 2));
+    bench.rename("a.log", "a.log.20260102");
+    bench.write("a.log", text(4, 2));
+    bench.gzip_anew("a.log.20260101");
+    bench.begin_gzip("a.log.20260102");
+    assert_eq!(bench.drain().drain().taken_sorted(), texts(0, 6));
+}
+
+#[test]
+fn an_archive_is_followed_when_it_gets_the_next_number() {
+    for room in [Some(0), None] {
+        let mut bench = Bench::new("a.log", true);
+        let rotate = |bench: &Bench, round: usize| {
+            (1..round).rev().for_each(|number| bench.rename(&format!("a.log.{number}.gz"), &format!("a.log.{}.gz", number + 1)));
+            bench.rename("a.log", "a.log.1");
+            bench.gzip("a.log.1");
+            bench.tick();
+            // Each file is longer than the one before.
+            bench.write("a.log", text(round * 10, round + 1));
+        };
+        bench.write("a.log", text(0, 1));
+        bench.go();
+        (1..5).for_each(|round| rotate(&bench, round));
+        bench.sink.room = room;
+        bench.restart().go().go();
+        rotate(&bench, 5);
+        bench.sink.room = None;
+        let want: Vec<String> = (0..6).flat_map(|round| texts(round * 10, round + 1)).collect();
+        assert_eq!(bench.go().go().go().drain().drain().taken_sorted(), want, "{room:?}");
+        assert_eq!(bench.tailer.stats().lost, 0);
+    }
+}
+
+#[test]
+fn copies_that_were_made_between_two_looks_are_read_once() {
+    for restarts in [false, true] {
+        let mut bench = Bench::new("a.log", true);
+        bench.write("a.log", text(0, 2));
+        bench.go();
+        for day in 1..4 {
+            bench.tick();
+            fs::copy(bench.path("a.log"), bench.path(&format!("a.log.2026010{day}"))).unwrap();
+            // The last copy is made, but the file is not truncated yet.
+            if day < 3 {
+                bench.write("a.log", text(2 * day, 2));
+            }
+        }
+        if restarts {
+            bench.restart();
+        }
+        bench.go().write("a.log", text(6, 1));
+        assert_eq!(bench.drain().drain().taken_sorted(), texts(0, 7), "{restarts}");
+    }
+}
+
+#[test]
 fn a_file_that_was_done_goes_on_when_it_is_found_between_others() {
     Bench::both("a.log", |mut bench| {
         bench.write("a.log", text(0, 2));
