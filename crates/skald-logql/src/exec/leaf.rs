@@ -5,8 +5,9 @@ mod runs;
 mod series;
 
 pub use runs::RunCounts;
-pub(crate) use series::{Counted, Top};
+pub(crate) use series::{Counted, Finished, Top};
 
+use super::counts::Counts;
 use super::error::EvalError;
 use super::pipeline::{Needs, Pipeline, Scratch};
 use super::profile::{Profile, ProfileClock};
@@ -14,7 +15,7 @@ use super::samples::{SampleFold, Samples};
 use super::selector::Selector;
 use super::series_key::SeriesKey;
 use super::series_table::SeriesTable;
-use super::steps::{Differences, Span, Windows};
+use super::steps::{Span, Windows};
 use super::unwrap::Unwrapper;
 use skald_model::TimeRange;
 use std::sync::Arc;
@@ -93,15 +94,15 @@ pub struct LeafState {
     pub(super) windows: Windows,
     pub(super) series: SeriesTable,
     /// Row counts per series. This and the following lists are empty if not needed.
-    pub(super) rows: Vec<Differences>,
+    pub(super) rows: Counts,
     /// Line bytes per series.
-    pub(super) bytes: Vec<Differences>,
+    pub(super) bytes: Counts,
     /// Unwrapped values per series. If these are used, rows and bytes are not.
     pub(super) samples: Vec<Samples>,
     pub(super) failed: Option<Failure>,
     scratch: Scratch,
     key: Vec<u8>,
-    /// Heap memory owned by the elements of the lists.
+    /// Heap memory owned by the elements of `samples`.
     pub(super) nested: usize,
 }
 
@@ -125,8 +126,8 @@ impl LeafState {
             leaf,
             windows,
             series: SeriesTable::default(),
-            rows: Vec::new(),
-            bytes: Vec::new(),
+            rows: Counts::new(windows.steps.count()),
+            bytes: Counts::new(windows.steps.count()),
             samples: Vec::new(),
             failed: None,
             scratch,
@@ -160,32 +161,34 @@ impl LeafState {
             Ok(series) => return Ok(series),
             Err(hash) => hash,
         };
-        let (number, steps) = (self.series.len(), self.windows.steps.count());
-        if number >= self.leaf.series_max {
-            return Err(EvalError::TooManySeries { max: self.leaf.series_max });
-        }
-        match self.leaf.value {
-            LeafValue::Folded(_) => self.samples.push(Samples::default()),
-            value => {
-                self.rows.push(Differences::new(steps));
-                if value.counts_bytes() {
-                    self.bytes.push(Differences::new(steps));
-                }
-            }
-        }
+        let number = self.series.len();
+        self.grow_to(number + 1)?;
         // Last, so that nothing waits for its cache miss.
         self.series.insert(hash, key);
         Ok(number)
     }
 
+    /// Gives each new series its empty counts, and checks their number.
+    #[inline]
+    fn grow_to(&mut self, count: usize) -> Result<(), EvalError> {
+        match self.leaf.value {
+            LeafValue::Folded(_) => self.samples.resize_with(count, Samples::default),
+            value => {
+                self.rows.grow_to(count);
+                if value.counts_bytes() {
+                    self.bytes.grow_to(count);
+                }
+            }
+        }
+        if count > self.leaf.series_max { Err(EvalError::TooManySeries { max: self.leaf.series_max }) } else { Ok(()) }
+    }
+
     #[inline]
     fn add(&mut self, series: usize, span: Span, rows: u64, bytes: u64) {
-        let steps = self.windows.steps.count();
-        let mut grown = self.rows[series].add(span, rows as i64, steps);
-        if let Some(sums) = self.bytes.get_mut(series) {
-            grown += sums.add(span, bytes as i64, steps);
+        self.rows.add(series, span, rows as i64);
+        if series < self.bytes.len() {
+            self.bytes.add(series, span, bytes as i64);
         }
-        self.nested = self.nested.wrapping_add_signed(grown);
     }
 
     /// Merges a state of the same leaf and part that covers different rows.
@@ -194,7 +197,6 @@ impl LeafState {
     /// [`EvalError::TooManySeries`].
     pub fn merge(&mut self, other: LeafState) -> Result<(), EvalError> {
         debug_assert_eq!(self.windows, other.windows, "states of one leaf");
-        let steps = self.windows.steps.count();
         Profile::merge(&mut self.scratch.profile, other.scratch.profile);
         self.failed = match (self.failed.take(), other.failed) {
             (Some(one), Some(two)) => Some(one.min(two)),
@@ -206,26 +208,27 @@ impl LeafState {
             return Ok(());
         }
         let numbers = self.series.absorb(&other.series);
-        let mut grown = 0;
-        for (mine, theirs) in [(&mut self.rows, other.rows), (&mut self.bytes, other.bytes)] {
-            grown += merge_by_series(mine, theirs, &numbers, Differences::heap_bytes, |mine, theirs| mine.merge(theirs, steps));
-        }
-        if let LeafValue::Folded(fold) = self.leaf.value {
-            grown +=
-                merge_by_series(&mut self.samples, other.samples, &numbers, Samples::heap_bytes, |mine, theirs| mine.merge(fold, theirs));
-        }
-        self.nested = self.nested.wrapping_add_signed(grown);
-        if self.series.len() > self.leaf.series_max { Err(EvalError::TooManySeries { max: self.leaf.series_max }) } else { Ok(()) }
+        self.grow_to(self.series.len())?;
+        self.rows.merge(other.rows, &numbers);
+        self.bytes.merge(other.bytes, &numbers);
+        other.samples.into_iter().zip(numbers).for_each(|(samples, series)| self.add_samples(series as usize, samples));
+        Ok(())
     }
 
-    pub(super) fn nested_of(&self, series: usize) -> usize {
-        let counts = |list: &[Differences]| list.get(series).map_or(0, Differences::heap_bytes);
-        counts(&self.rows) + counts(&self.bytes) + self.samples.get(series).map_or(0, Samples::heap_bytes)
+    pub(super) fn add_samples(&mut self, series: usize, samples: Samples) {
+        let (LeafValue::Folded(fold), Some(mine)) = (self.leaf.value, self.samples.get_mut(series)) else { return };
+        let before = mine.heap_bytes();
+        if mine.is_empty() {
+            *mine = samples;
+        } else {
+            mine.merge(fold, samples);
+        }
+        self.nested = self.nested + mine.heap_bytes() - before;
     }
 
     /// Approximate memory use, in constant time.
     pub fn heap_bytes(&self) -> usize {
-        let counts = (self.rows.capacity() + self.bytes.capacity()) * size_of::<Differences>();
+        let counts = self.rows.heap_bytes() + self.bytes.heap_bytes();
         self.series.heap_bytes() + counts + self.samples.capacity() * size_of::<Samples>() + self.nested
     }
 
@@ -242,20 +245,4 @@ impl LeafState {
     pub fn leaf(&self) -> &Arc<RangeLeaf> {
         &self.leaf
     }
-}
-
-/// Merges each of `theirs` into the series of its number. New series must come in order. Returns the growth of nested memory.
-fn merge_by_series<T>(mine: &mut Vec<T>, theirs: Vec<T>, numbers: &[u32], bytes: impl Fn(&T) -> usize, merge: impl Fn(&mut T, T)) -> isize {
-    let mut grown = 0;
-    for (theirs, number) in theirs.into_iter().zip(numbers) {
-        if let Some(mine) = mine.get_mut(*number as usize) {
-            grown -= bytes(mine) as isize;
-            merge(mine, theirs);
-            grown += bytes(mine) as isize;
-        } else {
-            grown += bytes(&theirs) as isize;
-            mine.push(theirs);
-        }
-    }
-    grown
 }

@@ -4,6 +4,7 @@ mod batch;
 mod binary;
 mod bounds;
 mod column_test;
+mod counts;
 mod decolorize;
 mod direction;
 mod entry_selector;

@@ -1,9 +1,10 @@
 //! A leaf's counts over immutable rows, in a form that other queries can reuse.
 
+use super::counts::Counts;
 use super::error::EvalError;
 use super::leaf::{Failure, LeafState, LeafValue, RangeLeaf};
 use super::samples::Samples;
-use super::steps::{Differences, Windows};
+use super::steps::Windows;
 use skald_model::Timestamp;
 use std::sync::Arc;
 
@@ -18,8 +19,8 @@ pub struct PartialState {
     keys: Vec<u8>,
     ends: Vec<usize>,
     /// By series, as in the state.
-    rows: Vec<Differences>,
-    bytes: Vec<Differences>,
+    rows: Counts,
+    bytes: Counts,
     samples: Vec<Samples>,
     failed: Option<Failure>,
     heap_bytes: usize,
@@ -61,21 +62,18 @@ impl LeafState {
     /// Compacts a state created by [`LeafState::of_part`].
     pub fn into_partial(self) -> PartialState {
         let LeafState { leaf, windows, series, mut rows, mut bytes, mut samples, failed, .. } = self;
-        let steps = windows.steps.count();
         let (mut keys, mut ends) = (Vec::new(), Vec::with_capacity(series.len()));
         for number in 0..series.len() {
             keys.extend_from_slice(series.key(number));
             ends.push(keys.len());
         }
         keys.shrink_to_fit();
-        rows.iter_mut().chain(&mut bytes).for_each(|counts| counts.compact(steps));
-        rows.shrink_to_fit();
-        bytes.shrink_to_fit();
+        rows.compact();
+        bytes.compact();
         samples.iter_mut().for_each(Samples::shrink);
         samples.shrink_to_fit();
-        let counts = |list: &[Differences]| list.iter().map(|counts| size_of::<Differences>() + counts.heap_bytes()).sum::<usize>();
         let values: usize = samples.iter().map(|samples| size_of::<Samples>() + samples.heap_bytes()).sum();
-        let heap_bytes = keys.len() + ends.len() * size_of::<usize>() + counts(&rows) + counts(&bytes) + values;
+        let heap_bytes = keys.len() + ends.len() * size_of::<usize>() + rows.heap_bytes() + bytes.heap_bytes() + values;
         PartialState { fragment: leaf.fragment.clone(), windows, keys, ends, rows, bytes, samples, failed, heap_bytes }
     }
 
@@ -96,25 +94,17 @@ impl LeafState {
             if let LeafValue::Folded(fold) = self.leaf.value {
                 let samples = part.samples[number].shifted(fold, shift);
                 if !samples.is_empty() {
-                    self.change(key, |state, series| state.samples[series].merge(fold, samples))?;
+                    let series = self.series_of(key)?;
+                    self.add_samples(series, samples);
                 }
-            } else if part.rows[number].is_visible(shift) {
-                self.change(key, |state, series| {
-                    state.rows[series].merge_shifted(&part.rows[number], shift);
-                    if let (Some(mine), Some(bytes)) = (state.bytes.get_mut(series), part.bytes.get(number)) {
-                        mine.merge_shifted(bytes, shift);
-                    }
-                })?;
+            } else if part.rows.is_visible(number, shift) {
+                let series = self.series_of(key)?;
+                self.rows.add_shifted(series, (&part.rows, number), shift);
+                if self.leaf.value.counts_bytes() {
+                    self.bytes.add_shifted(series, (&part.bytes, number), shift);
+                }
             }
         }
-        Ok(())
-    }
-
-    fn change(&mut self, key: &[u8], change: impl FnOnce(&mut LeafState, usize)) -> Result<(), EvalError> {
-        let series = self.series_of(key)?;
-        let before = self.nested_of(series);
-        change(self, series);
-        self.nested = self.nested + self.nested_of(series) - before;
         Ok(())
     }
 }

@@ -70,7 +70,15 @@ impl SeriesKey {
     }
 
     /// Compares two keys by the labels they encode.
+    #[inline]
     pub(crate) fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
+        match (head(a), head(b)) {
+            (Some(one), Some(two)) if one != two => one.cmp(&two),
+            _ => self.compare_parts(a, b),
+        }
+    }
+
+    fn compare_parts(&self, a: &[u8], b: &[u8]) -> Ordering {
         let (mut rest_a, mut rest_b) = (a, b);
         loop {
             return match (take_part(&mut rest_a), take_part(&mut rest_b)) {
@@ -140,6 +148,13 @@ fn take_part<'a>(key: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     Some(Some(value))
 }
 
+/// The first 16 bytes of a key's first part, if it has so many and they are ASCII.
+#[inline]
+fn head(mut key: &[u8]) -> Option<u128> {
+    let head = u128::from_be_bytes(*take_part(&mut key)??.first_chunk()?);
+    (head & u128::from_be_bytes([0x80; 16]) == 0).then_some(head)
+}
+
 /// Sorts and deduplicates names.
 pub(crate) fn sorted_names(names: &[String]) -> Vec<String> {
     let mut names = names.to_vec();
@@ -201,7 +216,17 @@ mod tests {
     }
 
     const NAMES: [&str; 7] = ["a", "app", "b", "b_extracted", "detected_level", ERROR, ERROR_DETAILS];
-    const VALUES: [&[u8]; 7] = [b"/api/v1/carts/9000", b"/api/v1/cards/9999", b"", b"1", b"22", b"\xff", b"\xef\xbf\xbd"];
+    const VALUES: [&[u8]; 9] = [
+        b"/api/v1/carts/9000",
+        b"/api/v1/cards/9999",
+        b"/api/v1/car\xff/9000",
+        b"/api/v1/car\xf0\x90\x80\x80/9",
+        b"",
+        b"1",
+        b"22",
+        b"\xff",
+        b"\xef\xbf\xbd",
+    ];
 
     fn event() -> impl Strategy<Value = Event> {
         let (name, value) = (0..NAMES.len(), 0..VALUES.len());

@@ -150,12 +150,12 @@ impl Shift {
     }
 
     /// The target step, clamped to `0..=to`.
-    fn number(&self, step: u32) -> u32 {
+    pub(crate) fn number(&self, step: u32) -> u32 {
         (i64::from(step) + self.by).clamp(0, i64::from(self.to)) as u32
     }
 
     /// The source steps that exist in the target.
-    fn visible(&self) -> Range<u32> {
+    pub(crate) fn visible(&self) -> Range<u32> {
         let own = |number: i64| (number - self.by).clamp(0, i64::from(self.from)) as u32;
         own(0)..own(i64::from(self.to))
     }
@@ -180,186 +180,6 @@ impl<'a> SpanCursor<'a> {
             self.from = timestamp;
         }
         self.span
-    }
-}
-
-/// Sums over windows, kept as their differences from step to step: adding a row costs two additions however long the window is.
-#[derive(Debug, Clone)]
-pub(crate) enum Differences {
-    /// The sum at the only step.
-    One(i64),
-    /// Changes at steps, for series with few entries.
-    Sparse(Vec<(u32, i64)>),
-    /// The change at each step, plus one slot past the end.
-    Dense(Vec<i64>),
-}
-
-impl Differences {
-    pub(crate) fn new(steps: usize) -> Self {
-        if steps == 1 { Differences::One(0) } else { Differences::Sparse(Vec::new()) }
-    }
-
-    /// Adds `amount` to each step of `span`. Returns the memory growth in bytes.
-    #[inline]
-    pub(crate) fn add(&mut self, span: Span, amount: i64, steps: usize) -> isize {
-        match self {
-            Differences::One(sum) => *sum += if span.is_empty() { 0 } else { amount },
-            Differences::Dense(changes) => {
-                changes[span.first] += amount;
-                changes[span.end] -= amount;
-            }
-            Differences::Sparse(_) => return self.add_sparse(span, amount, steps),
-        }
-        0
-    }
-
-    #[inline(never)]
-    fn add_sparse(&mut self, span: Span, amount: i64, steps: usize) -> isize {
-        if let Differences::Sparse(changes) = self
-            && let [.., (first, a), (end, b)] = changes.as_mut_slice()
-            && (*first as usize, *end as usize) == (span.first, span.end)
-        {
-            *a += amount;
-            *b -= amount;
-            return 0;
-        }
-        let before = self.heap_bytes();
-        self.push_changes([(span.first as u32, amount), (span.end as u32, -amount)], steps);
-        self.heap_bytes() as isize - before as isize
-    }
-
-    fn push_changes(&mut self, more: impl IntoIterator<Item = (u32, i64)>, steps: usize) {
-        let Differences::Sparse(changes) = self else { return };
-        changes.extend(more);
-        if 2 * changes.len() > steps + 1 {
-            self.make_dense(steps);
-        }
-    }
-
-    fn make_dense(&mut self, steps: usize) {
-        let mut dense = match self {
-            Differences::Dense(_) => return,
-            _ => vec![0; steps + 1],
-        };
-        match self {
-            Differences::Sparse(changes) => changes.iter().for_each(|(step, amount)| dense[*step as usize] += amount),
-            Differences::One(sum) => dense[0] = *sum,
-            Differences::Dense(_) => {}
-        }
-        *self = Differences::Dense(dense);
-    }
-
-    /// Merges `other`, which must have the same steps.
-    pub(crate) fn merge(&mut self, other: Differences, steps: usize) {
-        match (&mut *self, other) {
-            (Differences::One(sum), Differences::One(more)) => *sum += more,
-            (Differences::One(sum), other) => *sum += other.into_sums(1).first().copied().unwrap_or(0),
-            (Differences::Dense(changes), Differences::Sparse(more)) => {
-                more.iter().for_each(|(step, amount)| changes[*step as usize] += amount);
-            }
-            (Differences::Sparse(_), Differences::Sparse(more)) => self.push_changes(more, steps),
-            (_, more) => {
-                let more = more.into_dense(steps);
-                self.make_dense(steps);
-                if let Differences::Dense(changes) = self {
-                    changes.iter_mut().zip(more).for_each(|(change, amount)| *change += amount);
-                }
-            }
-        }
-    }
-
-    fn into_dense(mut self, steps: usize) -> Vec<i64> {
-        self.make_dense(steps);
-        if let Differences::Dense(changes) = self { changes } else { Vec::new() }
-    }
-
-    /// Merges counts from another range of the same grid, for the steps that overlap.
-    pub(crate) fn merge_shifted(&mut self, other: &Differences, shift: Shift) {
-        match self {
-            Differences::One(sum) => other.each_change(|step, amount| *sum += if shift.number(step) == 0 { amount } else { 0 }),
-            Differences::Dense(changes) => other.each_change(|step, amount| changes[shift.number(step) as usize] += amount),
-            Differences::Sparse(changes) => {
-                other.each_change(|step, amount| changes.push((shift.number(step), amount)));
-                self.push_changes([], shift.to as usize);
-            }
-        }
-    }
-
-    /// Whether any sum is positive at a step that `shift` keeps. Requires non-negative sums and a prior [`Differences::compact`].
-    pub(crate) fn is_visible(&self, shift: Shift) -> bool {
-        let visible = shift.visible();
-        if visible.is_empty() {
-            return false;
-        }
-        let (mut sum, mut found) = (0, false);
-        self.each_change(|step, amount| {
-            // The running sum applied up to the previous step.
-            found |= sum > 0 && visible.start < step;
-            if step < visible.end {
-                sum += amount;
-            }
-        });
-        found || sum > 0
-    }
-
-    pub(super) fn each_change(&self, mut visit: impl FnMut(u32, i64)) {
-        match self {
-            Differences::One(sum) => {
-                visit(0, *sum);
-                visit(1, -*sum);
-            }
-            Differences::Sparse(changes) => changes.iter().for_each(|(step, amount)| visit(*step, *amount)),
-            Differences::Dense(changes) => {
-                changes.iter().enumerate().filter(|(_, amount)| **amount != 0).for_each(|(step, amount)| visit(step as u32, *amount));
-            }
-        }
-    }
-
-    /// Switches to the smallest representation, with at most one change per step, in order.
-    pub(crate) fn compact(&mut self, steps: usize) {
-        if let Differences::One(_) = self {
-            return;
-        }
-        self.make_dense(steps);
-        let mut changes = Vec::new();
-        self.each_change(|step, amount| changes.push((step, amount)));
-        if 2 * changes.len() <= steps + 1 {
-            changes.shrink_to_fit();
-            *self = Differences::Sparse(changes);
-        }
-    }
-
-    /// The sum at each step.
-    pub(crate) fn into_sums(self, steps: usize) -> Vec<i64> {
-        if let Differences::One(sum) = self {
-            return vec![sum];
-        }
-        let mut changes = self.into_dense(steps);
-        let mut sum = 0;
-        for change in &mut changes {
-            sum += *change;
-            *change = sum;
-        }
-        changes.truncate(steps);
-        changes
-    }
-
-    /// Takes everything out.
-    pub(crate) fn take(&mut self) -> Self {
-        std::mem::replace(self, Differences::One(0))
-    }
-
-    /// The sum, if there is only one step.
-    pub(crate) fn only_sum(&self) -> Option<i64> {
-        if let Differences::One(sum) = self { Some(*sum) } else { None }
-    }
-
-    pub(crate) fn heap_bytes(&self) -> usize {
-        match self {
-            Differences::One(_) => 0,
-            Differences::Sparse(changes) => 16 * changes.capacity(),
-            Differences::Dense(changes) => 8 * changes.capacity(),
-        }
     }
 }
 
@@ -403,24 +223,6 @@ mod tests {
             for later in at..=span.until.min(at + 100) {
                 prop_assert_eq!(holds(later), holds(at));
             }
-        }
-
-        #[test]
-        fn sparse_and_dense_sums_are_one(
-            adds in proptest::collection::vec((0usize..8, 0usize..8, 1i64..5), 0..20), split in 0usize..20, steps in 1usize..9,
-        ) {
-            let (mut one, mut two, mut want) = (Differences::new(steps), Differences::new(steps), vec![0i64; steps]);
-            let (mut grown, mut held) = ([0isize; 2], [0; 2]);
-            for (i, (a, b, amount)) in adds.into_iter().enumerate() {
-                let span = Span { first: a.min(b).min(steps), end: a.max(b).min(steps), until: 0 };
-                want[span.first..span.end].iter_mut().for_each(|sum| *sum += amount);
-                let to = if i < split { &mut one } else { &mut two };
-                grown[usize::from(i >= split)] += to.add(span, amount, steps);
-                held[usize::from(i >= split)] = to.heap_bytes() as isize;
-            }
-            prop_assert_eq!(grown, held);
-            one.merge(two, steps);
-            prop_assert_eq!(one.into_sums(steps), want);
         }
     }
 }

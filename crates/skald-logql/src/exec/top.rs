@@ -66,25 +66,26 @@ impl Top {
 /// The largest `k` for which [`contenders`] prefilters values before sorting.
 const CONTENDERS_K_MAX: usize = 1000;
 
-/// The indices of the `values` that can affect a [`Top`] fed in `order`. Feeding it only these, in the same order, gives the same result.
+/// The indices of the `count` values that can affect a [`Top`] fed in `order`. Feeding it only these, in the same order, gives the same result.
 /// `None` means all.
 ///
 /// Once the heap is full, a value that does not beat the root changes nothing, and the root never gets weaker.
 pub(super) fn contenders(
     smallest: bool,
     k: usize,
-    values: &[f64],
+    count: usize,
+    value: impl Fn(usize) -> f64,
     order: impl Fn(usize, usize) -> std::cmp::Ordering,
 ) -> Option<Vec<usize>> {
-    if k > CONTENDERS_K_MAX || k >= values.len() {
+    if k > CONTENDERS_K_MAX || k >= count {
         return None;
     }
-    let (top, mut chosen, mut rest) = (Top::new(smallest, k), Vec::new(), (0..values.len()).collect::<Vec<_>>());
+    let (top, mut chosen, mut rest) = (Top::new(smallest, k), Vec::new(), (0..count).collect::<Vec<_>>());
     // Each round raises the bar to the weakest of the next `k`, as long as that rules out enough.
     while rest.len() > k {
         let (before, first) = (rest.len(), first_in_order(&rest, k, &order));
-        let weakest = first.iter().map(|place| values[*place]).reduce(|a, b| if top.goes_before(b, a) { b } else { a });
-        rest.retain(|place| weakest.is_some_and(|weakest| top.goes_before(weakest, values[*place])));
+        let weakest = first.iter().map(|place| value(*place)).reduce(|a, b| if top.goes_before(b, a) { b } else { a });
+        rest.retain(|place| weakest.is_some_and(|weakest| top.goes_before(weakest, value(*place))));
         chosen.extend(first);
         if rest.len() > before - before / 8 - 1 {
             break;
@@ -163,7 +164,7 @@ mod tests {
                 kept.sort_unstable();
                 kept
             };
-            let chosen = contenders(smallest, k, &values, |a, b| rank(a).cmp(&rank(b)));
+            let chosen = contenders(smallest, k, values.len(), |place| values[place], |a, b| rank(a).cmp(&rank(b)));
             let chosen: Vec<usize> = order.iter().copied().filter(|place| chosen.as_ref().is_none_or(|chosen| chosen.contains(place))).collect();
             prop_assert_eq!(run(&chosen), run(&order));
         }

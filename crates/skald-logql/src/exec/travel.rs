@@ -1,8 +1,9 @@
 //! Serialises states for another process that has planned the same leaf. The encoding is never stored.
 
-use super::leaf::{LeafState, LeafValue, RangeLeaf};
+use super::counts::Counts;
+use super::leaf::{LeafState, RangeLeaf};
 use super::samples::{Samples, SentSegment};
-use super::steps::{Differences, Span};
+use super::steps::Span;
 use prost::Message;
 
 /// Part of the signature. Raise it with any change to the encoding.
@@ -37,9 +38,9 @@ impl LeafState {
     pub fn encode(self) -> Option<Vec<u8>> {
         let (mut sent, mut samples) = (SentState::default(), self.samples.into_iter());
         for number in 0..self.series.len() {
-            let put = |counts: &[Differences], out: &mut Vec<i64>| {
+            let put = |counts: &Counts, out: &mut Vec<i64>| {
                 let before = out.len();
-                counts.get(number).inspect(|counts| counts.each_change(|step, amount| out.extend([i64::from(step), amount])));
+                counts.each_change(number, |step, amount| out.extend([i64::from(step), amount]));
                 out.len() - before
             };
             let (key, segments) = (self.series.key(number), samples.next().map(Samples::into_sent).unwrap_or_default());
@@ -59,18 +60,16 @@ impl LeafState {
         for lengths in sent.lengths.as_chunks().0 {
             let [key_len, rows_len, bytes_len, segments_len] = lengths.map(|len| len as usize);
             let series = self.series_of(keys.split_off(..key_len)?).ok()?;
-            let before = self.nested_of(series);
-            if let LeafValue::Folded(fold) = self.leaf.value {
+            if segments_len > 0 {
                 let segments = (0..segments_len).map(|_| segments.next()).collect::<Option<_>>()?;
-                self.samples[series].merge(fold, Samples::from_sent(segments, steps)?);
+                self.add_samples(series, Samples::from_sent(segments, steps)?);
             }
             for (counts, changes) in [(&mut self.rows, rows.split_off(..rows_len)?), (&mut self.bytes, bytes.split_off(..bytes_len)?)] {
                 for [step, amount] in changes.as_chunks().0 {
-                    let first = usize::try_from(*step).ok().filter(|step| *step <= steps)?;
-                    counts.get_mut(series)?.add(Span { first, end: steps, until: i64::MAX }, *amount, steps);
+                    let first = usize::try_from(*step).ok().filter(|step| *step <= steps && series < counts.len())?;
+                    counts.add(series, Span { first, end: steps, until: i64::MAX }, *amount);
                 }
             }
-            self.nested = self.nested + self.nested_of(series) - before;
         }
         keys.is_empty().then_some(self)
     }

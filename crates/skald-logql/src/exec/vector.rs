@@ -2,9 +2,9 @@ use super::binary::mean_step;
 use super::bounds::Account;
 use super::error::EvalError;
 use super::label_set::LabelSet;
-use super::leaf::{self, Counted, LeafValue, RangeLeaf};
+use super::leaf::{self, Counted, Finished, LeafValue, RangeLeaf};
 use super::series_key::sorted_names;
-use super::steps::{Differences, Steps};
+use super::steps::Steps;
 use super::top::Top;
 use crate::ast::{Grouping, VectorOp};
 use rustc_hash::FxHashMap;
@@ -61,12 +61,13 @@ pub(crate) struct StepVectors {
 
 impl StepVectors {
     /// The values of a leaf.
-    pub(crate) fn from_counts(leaf: &RangeLeaf, counted: Vec<Counted>, account: &Account<'_>) -> Result<Self, EvalError> {
-        let count = leaf.windows.steps.count();
+    pub(crate) fn from_counts(leaf: &RangeLeaf, finished: Finished, account: &Account<'_>) -> Result<Self, EvalError> {
+        let (count, counted) = (leaf.windows.steps.count(), finished.series);
+        let (mut rows, mut bytes) = (Vec::new(), Vec::new());
         let mut vectors = StepVectors { series: Vec::with_capacity(counted.len()), steps: vec![Vec::new(); count] };
         let mut points = 0;
         let held: usize = counted.iter().map(|series| size_of::<Counted>() + series.labels.heap_bytes()).sum();
-        for (at, Counted { labels, rows, bytes, samples }) in counted.into_iter().enumerate() {
+        for (at, Counted { labels, number, samples }) in counted.into_iter().enumerate() {
             if let LeafValue::Folded(fold) = leaf.value {
                 samples.finish(fold, &leaf.windows, account, |step, value| {
                     vectors.steps[step].push((at as u32, value));
@@ -76,10 +77,12 @@ impl StepVectors {
                 account.check(held + points * POINT_BYTES)?;
                 continue;
             }
-            let rows = rows.into_sums(count);
-            let values = bytes.map(|bytes: Differences| bytes.into_sums(count));
+            finished.rows.read(number, &mut rows);
+            if leaf.value.counts_bytes() {
+                finished.bytes.read(number, &mut bytes);
+            }
             for (step, n) in rows.iter().enumerate().filter(|(_, n)| **n > 0) {
-                let value = leaf.result(values.as_ref().map_or(*n, |values| values[step]));
+                let value = leaf.result(*bytes.get(step).unwrap_or(n));
                 vectors.steps[step].push((at as u32, value));
                 points += 1;
             }

@@ -9,8 +9,8 @@ use crate::sources::unit::Unit;
 use crate::sources::{RunSource, Sources, StreamSources};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use skald_logql::exec::{Batch, EvalError, LeafState, LineNeed, RangeLeaf, Selection, Stats};
-use skald_model::{Labels, Timestamp};
+use skald_logql::exec::{Batch, EvalError, LeafState, LineNeed, RangeLeaf, RunCounts, Selection, Stats};
+use skald_model::{Labels, Level, Timestamp};
 use skald_store::{DataObject, OpenObject};
 use std::sync::Arc;
 
@@ -192,14 +192,14 @@ impl States {
     /// Counts the runs that the directory alone can answer. The others stay in `sources` to be read.
     fn count_whole_runs(&mut self, leaf: &RangeLeaf, sources: &mut Sources, stats: &mut QueryStats, work: &Work) -> Result<(), QueryError> {
         let by_directory = leaf.needs().lines != LineNeed::Bytes;
-        let mut held = work.budget().hold_nothing();
+        let (mut held, mut is_left) = (work.budget().hold_nothing(), Vec::new());
         for (i, stream) in sources.streams.iter_mut().enumerate() {
             work.check()?;
             if i % STREAMS_UNCOUNTED == 0 {
                 held.resize(self.heap_bytes())?;
             }
             let (StreamSources { labels, runs }, objects) = (stream, &sources.objects);
-            let mut is_left = Vec::with_capacity(runs.len());
+            is_left.clear();
             let place = |run: &RunSource| run.place.object().map_or(Counts::Rest, |object| self.places[object]);
             for runs in runs.chunk_by(|one, two| place(one) == place(two)) {
                 let state = match place(&runs[0]) {
@@ -216,8 +216,8 @@ impl States {
                     is_left.push(!are_counted && !count(state, labels, run, objects, stats)?);
                 }
             }
-            let mut is_left = is_left.into_iter();
-            runs.retain(|_| is_left.next() == Some(true));
+            let mut is_left = is_left.iter();
+            runs.retain(|_| is_left.next() == Some(&true));
         }
         Ok(())
     }
@@ -231,9 +231,18 @@ fn count(
     objects: &[Arc<OpenObject>],
     stats: &mut QueryStats,
 ) -> Result<bool, EvalError> {
-    let counts = runs.iter().map(|run| run.place.counts().filter(|_| run.keep.is_none()));
-    let Some(Some(counts)) = counts.reduce(|one, two| Some(one?.plus(two?))) else { return Ok(false) };
-    let columns = runs.iter().flat_map(|run| run.place.columns(objects));
+    let mut counts = RunCounts { rows: 0, line_bytes: 0, min: Timestamp::MAX, max: Timestamp::MIN, levels: [0; 8] };
+    let needs_levels = state.leaf().needs().columns.contains(Level::METADATA_NAME);
+    for run in runs {
+        let (Some((_, entry)), None) = (run.place.entries(objects), &run.keep) else { return Ok(false) };
+        counts.rows += u64::from(run.rows);
+        counts.line_bytes += u64::from(run.line_bytes);
+        (counts.min, counts.max) = (counts.min.min(run.min), counts.max.max(run.max));
+        if needs_levels {
+            counts.levels.iter_mut().zip(entry.levels).for_each(|(sum, rows)| *sum += u64::from(rows));
+        }
+    }
+    let columns = runs.iter().filter_map(|run| run.place.entries(objects)).flat_map(|(block, _)| &block.columns);
     let is_counted = state.add_run(labels, &counts, columns.map(|column| &*column.name))?;
     if is_counted {
         stats.object_lines += counts.rows;

@@ -121,10 +121,11 @@ async fn search(
         let (labels, source) = (&sources.streams[stream].labels, &sources.streams[stream].runs[number]);
         match &source.place {
             Place::Memory(rows) => in_memory.push(((stream, number), labels.clone(), rows.clone())),
-            Place::Block { object, block, run } => {
-                places.insert((sources.objects[*object].object.id(), *block, run.stream), (stream, number));
+            Place::Block { object, at } => {
+                let run = sources.objects[*object].footer.run(*at);
+                places.insert((sources.objects[*object].object.id(), at.block, run.stream), (stream, number));
                 let run = UnitRun { labels: labels.clone(), run: *run, order: source.order, keep: None };
-                blocks.entry(*object).or_default().entry(*block).or_default().push(run);
+                blocks.entry(*object).or_default().entry(at.block).or_default().push(run);
             }
         }
     }

@@ -48,7 +48,7 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
         let _held = held;
         let (mut sums, mut dropped) = (Sums::default(), vec![0; disks.len()]);
         for stream in &mut sources.streams {
-            if !sum_up(&stream.runs, &disks, &digests, &mut sums) {
+            if !sum_up(&stream.runs, &sources.objects, &disks, &digests, &mut sums) {
                 continue;
             }
             let is_copy = |run: &RunSource| {
@@ -118,15 +118,16 @@ async fn read(reader: &Reader, objects: &[Arc<OpenObject>], shared: &BTreeSet<us
 type Sums = FxHashMap<i64, Vec<(DiskId, RowDigest)>>;
 
 /// Sets `sums` for a stream whose runs are grouped by object. Returns false if the digests of an object are unknown.
-fn sum_up(runs: &[RunSource], disks: &[DiskId], digests: &[Digests], sums: &mut Sums) -> bool {
+fn sum_up(runs: &[RunSource], objects: &[Arc<OpenObject>], disks: &[DiskId], digests: &[Digests], sums: &mut Sums) -> bool {
     sums.clear();
     for runs in runs.chunk_by(|one, two| one.place.object() == two.place.object()) {
-        let Place::Block { object, run, .. } = &runs[0].place else { continue };
+        let Place::Block { object, at } = &runs[0].place else { continue };
         let known = match &digests[*object] {
             Digests::Alone => continue,
             Digests::Unknown => return false,
             Digests::Known(known) => known,
         };
+        let run = objects[*object].footer.run(*at);
         let midnight = hour(run.min_time).div_euclid(24) * 24;
         for (hour, digest) in known.of(run.stream) {
             let of_hour = sums.entry(midnight + i64::from(*hour)).or_default();

@@ -90,7 +90,7 @@ impl Days {
             rows.push((asked.clone(), in_rows));
             days.tenants.push(asked);
         }
-        let (memory, span) = gather::memory(reader, rows, range).await?;
+        let (memory, span) = gather::begin(reader, rows, range).await?;
         let mut recent = span.map(|(min, max)| Stretch::of_memory(Day::of(min), Day::of(max)));
         for (day, tables) in by_day {
             match &mut recent {
@@ -221,5 +221,25 @@ impl StoredDay {
     pub(crate) fn is_inside(&self, range: TimeRange) -> bool {
         let day = self.day.range();
         range.start <= day.start && day.end <= range.end
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{World, tenant};
+    use skald_store::manifest::{LoadError, ManifestError};
+    use skald_testkit::{labels, rows};
+
+    #[test]
+    fn a_day_does_not_come_from_the_cache_while_an_ingester_or_a_manifest_is_missing() {
+        let mut world = World::new(Default::default(), Default::default());
+        world.store(&tenant("t"), &[(labels(&[("app", "a")]), rows(&[(5, "a line")]))], 100);
+        let whole = futures::executor::block_on(world.catalog.tables(&tenant("t"), TimeRange::ALL)).remove(0);
+        let problem = Some(Arc::new(LoadError::Damaged { path: String::new(), source: ManifestError::NoManifest }));
+        let damaged = Arc::new(Table { problem, ..Table::clone(&whole) });
+        for (table, all_answered, want) in [(&whole, true, true), (&whole, false, false), (&damaged, true, false)] {
+            assert_eq!(Stretch::of_tables(Day(0), vec![(0, table.clone())], all_answered).stored.is_some(), want);
+        }
     }
 }

@@ -12,6 +12,7 @@ use crate::sources::unit::UnitRun;
 use crate::sources::wanted::{self, MatchingWanted};
 use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
+use skald_block::Run;
 use skald_model::{GenerationPart, Labels, Rows, TimeRange, Timestamp};
 use skald_rpc::{Copies, SelectedRows};
 use skald_store::{DataObject, OpenObject, Origin, Table};
@@ -28,8 +29,8 @@ pub(super) struct Asked {
     pub(super) in_memory: InMemory,
 }
 
-/// Lists the chunks that the ingesters sent for each tenant. Also returns the times of their first and last row.
-pub(super) async fn memory(
+/// Begins a list with the chunks that the ingesters sent for each tenant. Also returns the times of their first and last row.
+pub(super) async fn begin(
     reader: &Reader,
     rows: Vec<(Arc<Asked>, Vec<SelectedRows>)>,
     range: TimeRange,
@@ -121,7 +122,7 @@ fn may_have_replicas(objects: &[(Arc<DataObject>, StreamChoice)], in_memory: &In
     disks.next().is_some_and(|first| disks.any(|disk| disk != first))
 }
 
-/// Wraps in-memory rows as sources.
+/// Lists the chunks of one ingester as they are, for counting.
 pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: TimeRange) -> Result<Sources, QueryError> {
     let (work, steps) = (reader.work.clone(), memory::steps(&rows));
     let build = move || {
@@ -190,7 +191,16 @@ impl Builder {
             let order = order(at, first_row);
             first_row += rows.len() as u64;
             if range.overlaps(min, max) {
-                stream.runs.push(RunSource { min, max, rows: rows.len() as u32, order, place: Place::Memory(rows), keep: None });
+                let line_bytes = rows.line_bytes().len() as u32;
+                stream.runs.push(RunSource {
+                    min,
+                    max,
+                    rows: rows.len() as u32,
+                    line_bytes,
+                    order,
+                    place: Place::Memory(rows),
+                    keep: None,
+                });
             }
         }
         Ok(())
@@ -224,16 +234,23 @@ impl Builder {
             let mut first_row = 0;
             let sources = self.stream(&labels);
             for (at, run) in runs {
-                let run = *run;
+                let &Run { min_time: min, max_time: max, rows, line_bytes, .. } = run;
                 let order = order(at_of(&open), first_row);
-                first_row += u64::from(run.rows);
+                first_row += u64::from(rows);
                 if !sifted.passes(at.block) {
                     continue;
                 }
-                is_inside &= range.covers(run.min_time, run.max_time);
-                if range.overlaps(run.min_time, run.max_time) {
-                    let place = Place::Block { object: number, block: at.block, run };
-                    sources.runs.push(RunSource { min: run.min_time, max: run.max_time, rows: run.rows, order, place, keep: None });
+                is_inside &= range.covers(min, max);
+                if range.overlaps(min, max) {
+                    sources.runs.push(RunSource {
+                        min,
+                        max,
+                        rows,
+                        line_bytes,
+                        order,
+                        place: Place::Block { object: number, at },
+                        keep: None,
+                    });
                 }
             }
         }

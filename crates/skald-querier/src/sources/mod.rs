@@ -24,19 +24,19 @@ use crate::request::stats::QueryStats;
 use crate::request::work::Work;
 use crate::sources::days::StoredDay;
 use crate::sources::sieve::Sifted;
-use skald_block::{ColumnEntry, Run};
-use skald_logql::exec::RunCounts;
+use skald_block::{BlockEntry, Run, RunRef};
 use skald_model::{Labels, Rows, TimeRange, Timestamp};
 use skald_store::OpenObject;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-/// Contiguous rows of one stream.
+/// Contiguous rows of one stream. A query lists very many of these, so the rest of a run's entry stays in its footer.
 #[derive(Clone)]
 pub(crate) struct RunSource {
     pub(crate) min: Timestamp,
     pub(crate) max: Timestamp,
     pub(crate) rows: u32,
+    pub(crate) line_bytes: u32,
     /// Source and first row. Orders entries with equal timestamps; among duplicates, the lowest wins.
     pub(crate) order: (u64, u64),
     pub(crate) place: Place,
@@ -47,7 +47,7 @@ pub(crate) struct RunSource {
 #[derive(Clone)]
 pub(crate) enum Place {
     Memory(Arc<Rows>),
-    Block { object: usize, block: u32, run: Run },
+    Block { object: usize, at: RunRef },
 }
 
 impl Place {
@@ -59,27 +59,11 @@ impl Place {
         }
     }
 
-    /// The directory's counts of a run.
-    pub(crate) fn counts(&self) -> Option<RunCounts> {
-        match self {
-            Place::Memory(_) => None,
-            Place::Block { run, .. } => Some(run_counts(run)),
-        }
-    }
-
-    /// The metadata columns of its block.
-    pub(crate) fn columns<'a>(&self, objects: &'a [Arc<OpenObject>]) -> &'a [ColumnEntry] {
-        match self {
-            Place::Memory(_) => &[],
-            Place::Block { object, block, .. } => &objects[*object].footer.blocks[*block as usize].columns,
-        }
-    }
-
-    pub(crate) fn line_bytes(&self) -> u64 {
-        match self {
-            Place::Memory(rows) => rows.line_bytes().len() as u64,
-            Place::Block { run, .. } => u64::from(run.line_bytes),
-        }
+    /// The directory's entries for its block and its run, if it is in an object.
+    pub(crate) fn entries<'a>(&self, objects: &'a [Arc<OpenObject>]) -> Option<(&'a BlockEntry, &'a Run)> {
+        let Place::Block { object, at } = self else { return None };
+        let block = &objects[*object].footer.blocks[at.block as usize];
+        Some((block, &block.runs[at.run as usize]))
     }
 }
 
@@ -121,7 +105,7 @@ impl Sources {
     /// Line bytes of all runs that overlap `range`, whether they pass the filters or not. Call this before [`Sources::drop_ruled_out`].
     pub(crate) fn line_bytes(&self, range: TimeRange) -> u64 {
         let inside = self.streams.iter().flat_map(|stream| &stream.runs).filter(|run| range.overlaps(run.min, run.max));
-        self.unlisted_bytes + inside.map(|run| run.place.line_bytes()).sum::<u64>()
+        self.unlisted_bytes + inside.map(|run| u64::from(run.line_bytes)).sum::<u64>()
     }
 
     /// Drops the runs that are still listed although the filters rule them out.
@@ -134,17 +118,11 @@ impl Sources {
             let pending = std::mem::take(&mut self.pending);
             let passes = |run: &RunSource| match run.place {
                 Place::Memory(_) => true,
-                Place::Block { object, block, .. } => pending.get(&object).is_none_or(|sifted| sifted.passes(block)),
+                Place::Block { object, at } => pending.get(&object).is_none_or(|sifted| sifted.passes(at.block)),
             };
             self.streams.iter_mut().for_each(|stream| stream.runs.retain(passes));
             Ok(self)
         };
         work.steps(steps, drop_runs).await
     }
-}
-
-fn run_counts(run: &Run) -> RunCounts {
-    let mut levels = [0; 8];
-    levels.iter_mut().zip(run.levels).for_each(|(to, from)| *to = u64::from(from));
-    RunCounts { rows: u64::from(run.rows), line_bytes: u64::from(run.line_bytes), min: run.min_time, max: run.max_time, levels }
 }

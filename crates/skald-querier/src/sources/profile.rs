@@ -35,12 +35,12 @@ impl Sources {
         for stream in self.streams.iter().filter(|stream| !stream.runs.is_empty()) {
             left.streams += 1;
             for run in &stream.runs {
-                left.estimated_bytes += run.place.line_bytes();
+                left.estimated_bytes += u64::from(run.line_bytes);
                 match &run.place {
                     Place::Memory(_) => left.chunks_in_memory += 1,
-                    Place::Block { object, block, .. } => {
+                    Place::Block { object, at } => {
                         left.runs += 1;
-                        blocks.insert((*object, *block));
+                        blocks.insert((*object, at.block));
                     }
                 }
             }

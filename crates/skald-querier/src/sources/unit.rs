@@ -79,8 +79,8 @@ pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
     let mut units = Vec::new();
     runs.for_each(|(labels, RunSource { order, place, keep, .. })| match place {
         Place::Memory(rows) => units.push(Unit::Memory { labels: labels.clone(), rows, order, keep }),
-        Place::Block { object, block, run } => {
-            let (blocks, block) = (&mut blocks[object], block as usize);
+        Place::Block { object, at } => {
+            let (blocks, block, run) = (&mut blocks[object], at.block as usize, *objects[object].footer.run(at));
             blocks.resize_with(blocks.len().max(block + 1), Vec::new);
             blocks[block].push(UnitRun { labels: labels.clone(), run, order, keep });
         }

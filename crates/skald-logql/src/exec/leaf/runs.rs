@@ -15,21 +15,9 @@ pub struct RunCounts {
     pub line_bytes: u64,
     pub min: Timestamp,
     pub max: Timestamp,
-    /// The number of rows whose `detected_level` is exactly the name of each [`Level`], indexed by level.
+    /// The number of rows whose `detected_level` is exactly the name of each [`Level`], indexed by level. Used only if the
+    /// leaf needs that column.
     pub levels: [u64; 8],
-}
-
-impl RunCounts {
-    /// The counts of both runs together.
-    pub fn plus(self, other: RunCounts) -> RunCounts {
-        RunCounts {
-            rows: self.rows + other.rows,
-            line_bytes: self.line_bytes + other.line_bytes,
-            min: self.min.min(other.min),
-            max: self.max.max(other.max),
-            levels: std::array::from_fn(|level| self.levels[level] + other.levels[level]),
-        }
-    }
 }
 
 impl LeafState {

@@ -2,28 +2,36 @@
 
 use super::LeafState;
 use crate::ast::VectorOp;
+use crate::exec::counts::Counts;
 use crate::exec::samples::Samples;
-use crate::exec::steps::Differences;
 use crate::exec::top::contenders;
 use crate::exec::{Account, EvalError, LabelSet};
 
-/// Counts of one series.
+/// What a leaf has counted.
+pub(crate) struct Finished {
+    /// Sorted by labels.
+    pub(crate) series: Vec<Counted>,
+    pub(crate) rows: Counts,
+    /// Line bytes, if needed.
+    pub(crate) bytes: Counts,
+}
+
+/// One series.
 #[derive(Debug)]
 pub(crate) struct Counted {
     pub(crate) labels: LabelSet,
-    pub(crate) rows: Differences,
-    /// Line bytes, if needed.
-    pub(crate) bytes: Option<Differences>,
+    /// Its place in the counts.
+    pub(crate) number: usize,
     /// Unwrapped values. If these are used, rows and bytes are not.
     pub(crate) samples: Samples,
 }
 
 impl LeafState {
-    /// The series, sorted by labels. With `top`, series that cannot affect the top or bottom `k` may be omitted.
+    /// With `top`, series that cannot affect the top or bottom `k` may be omitted.
     ///
     /// # Errors
     /// [`EvalError::Pipeline`] when an entry carried an error.
-    pub(crate) fn into_series(mut self, top: Option<Top>, account: &Account<'_>) -> Result<Vec<Counted>, EvalError> {
+    pub(crate) fn into_series(mut self, top: Option<Top>, account: &Account<'_>) -> Result<Finished, EvalError> {
         let chosen = top.and_then(|top| self.contenders(top));
         if let Some(failed) = self.failed {
             return Err(EvalError::Pipeline { error: failed.error, series: failed.series });
@@ -32,13 +40,11 @@ impl LeafState {
         let mut held = count * size_of::<Counted>();
         account.check(held)?;
         let mut series = Vec::with_capacity(count);
-        let take = |counts: &mut [Differences], number| counts.get_mut(number).map(Differences::take);
         let mut add = |number| {
             let labels = self.leaf.key.labels(self.series.key(number));
-            let rows = take(&mut self.rows, number).unwrap_or(Differences::One(0));
             let samples = self.samples.get_mut(number).map(std::mem::take).unwrap_or_default();
             held += labels.heap_bytes();
-            series.push(Counted { labels, rows, bytes: take(&mut self.bytes, number), samples });
+            series.push(Counted { labels, number, samples });
             account.check(held)
         };
         match chosen {
@@ -46,18 +52,14 @@ impl LeafState {
             None => (0..self.series.len()).try_for_each(&mut add)?,
         }
         series.sort_by(|a, b| a.labels.cmp(&b.labels));
-        Ok(series)
+        Ok(Finished { series, rows: self.rows, bytes: self.bytes })
     }
 
     /// The sorted numbers of the series that can affect the top `k`. Known in advance only for counts in an instant query.
     fn contenders(&self, Top { smallest, k }: Top) -> Option<Vec<usize>> {
-        let sums = if self.leaf.value.counts_bytes() { &self.bytes } else { &self.rows };
-        let mut values = Vec::with_capacity(sums.len());
-        for sum in sums {
-            values.push(self.leaf.result(sum.only_sum()?));
-        }
+        let Counts::One(sums) = (if self.leaf.value.counts_bytes() { &self.bytes } else { &self.rows }) else { return None };
         let key = |number| self.series.key(number);
-        contenders(smallest, k, &values, |a, b| self.leaf.key.compare(key(a), key(b)))
+        contenders(smallest, k, sums.len(), |number| self.leaf.result(sums[number]), |a, b| self.leaf.key.compare(key(a), key(b)))
     }
 }
 

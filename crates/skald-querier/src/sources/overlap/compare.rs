@@ -93,9 +93,9 @@ impl Batch {
     ) -> Result<Result<Vec<Vec<T>>, Unreadable>, QueryError> {
         let mut blocks = BTreeMap::<(usize, u32), (Vec<usize>, Vec<Range<usize>>)>::new();
         for (number, (piece, rows)) in self.pieces.iter().zip(rows).enumerate().filter(|(_, (_, rows))| !rows.is_empty()) {
-            if let Place::Block { object, block, run } = &piece.place {
-                let first = run.first_row as usize;
-                blocks.entry((*object, *block)).or_default().extend([(number, first + rows.start..first + rows.end)]);
+            if let Place::Block { object, at } = &piece.place {
+                let first = objects[*object].footer.run(*at).first_row as usize;
+                blocks.entry((*object, at.block)).or_default().extend([(number, first + rows.start..first + rows.end)]);
             }
         }
         let at_once = (reader.work.budget().limit() / READ_BUDGET).clamp(1, READS_AT_ONCE) as usize;

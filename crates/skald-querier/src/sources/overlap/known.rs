@@ -31,8 +31,8 @@ impl WindowId {
     pub(super) fn of(window: &Window, objects: &[Arc<OpenObject>]) -> Option<Self> {
         let mut bytes = Vec::with_capacity(32 * window.len());
         for piece in window {
-            let Place::Block { object, block, run } = &piece.place else { return None };
-            let (run, times) = (u64::from(*block) << 32 | u64::from(run.stream), &piece.times);
+            let Place::Block { object, at } = &piece.place else { return None };
+            let (run, times) = (u64::from(at.block) << 32 | u64::from(at.run), &piece.times);
             let numbers = [objects[*object].object.id(), run, *times.start() as u64, *times.end() as u64];
             bytes.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
         }

@@ -2,7 +2,7 @@ use super::*;
 use crate::QueryRequest;
 use crate::testing::{World, tenant};
 use futures::executor::block_on;
-use skald_block::Run;
+use skald_block::RunRef;
 use skald_config::{ByteSize, Config};
 use skald_model::RowsBuilder;
 use skald_testkit::labels;
@@ -14,7 +14,7 @@ fn chunk(order: u64, entries: &[(i64, &str)]) -> RunSource {
     entries.iter().for_each(|(at, line)| builder.push(Timestamp(*at), line.as_bytes()));
     let rows = Arc::new(builder.finish());
     let (min, max) = rows.time_span().expect("not empty");
-    RunSource { min, max, rows: rows.len() as u32, order: (order, 0), place: Place::Memory(rows), keep: None }
+    RunSource { min, max, rows: rows.len() as u32, line_bytes: 0, order: (order, 0), place: Place::Memory(rows), keep: None }
 }
 
 /// The rows kept from each chunk, with chunks sorted by start time.
@@ -57,18 +57,8 @@ fn sources_apart_in_time_and_chunks_without_equal_times_are_not_looked_at() {
 
 fn block(object: usize, min: i64, max: i64) -> RunSource {
     let (min, max) = (Timestamp(min), Timestamp(max));
-    let run = Run {
-        stream: 0,
-        first_row: 0,
-        rows: 2,
-        line_bytes: 10,
-        min_time: min,
-        max_time: max,
-        levels: Default::default(),
-        derived_values: 0,
-        metadata_bytes: 0,
-    };
-    RunSource { min, max, rows: 2, order: (object as u64, 0), place: Place::Block { object, block: 0, run }, keep: None }
+    let place = Place::Block { object, at: RunRef { block: 0, run: 0 } };
+    RunSource { min, max, rows: 2, line_bytes: 10, order: (object as u64, 0), place, keep: None }
 }
 
 #[test]
