@@ -90,9 +90,10 @@ impl<'a> ColumnarFrame<'a> {
         if self.columns[column].words.is_empty() {
             let (text, count) = (self.load_text(column)?.range(), self.columns[column].stored_ids.words);
             let mut start = text.start;
-            let ends = memchr::memchr_iter(END, &self.texts[text.clone()]).map(|at| text.start + at);
             let mut words = Vec::with_capacity(count.min(text.len()));
-            words.extend(ends.map(|end| Span::of(std::mem::replace(&mut start, end + 1)..end)));
+            each_end(&self.texts[text.clone()], |at| {
+                words.push(Span::of(std::mem::replace(&mut start, text.start + at + 1)..text.start + at))
+            });
             if words.len() != count {
                 return Err(self.extent.malformed("a column has other words than it says"));
             }
@@ -119,6 +120,24 @@ impl<'a> Column<'a> {
         let text = if len > 0 { Words::Open(Span::of(end - len..end)) } else { Words::Stored(body.piece(head)?) };
         let stored_ids = StoredIds::take(words, head, body)?;
         Ok(Column { len: 0, text, stored_ids, numbers: body.piece(head)?, words: Vec::new(), ids: Vec::new() })
+    }
+}
+
+/// Visits the offset of each [`END`]. Words are too short for `memchr`, which starts afresh after each.
+#[inline]
+fn each_end(text: &[u8], mut visit: impl FnMut(usize)) {
+    let (chunks, rest) = text.as_chunks::<64>();
+    let mut last = [0; 64];
+    last[..rest.len()].copy_from_slice(rest);
+    for (chunk, start) in chunks.iter().chain([&last]).zip((0..).step_by(64)) {
+        let flags = chunk.map(|byte| u8::from(byte == END));
+        // The product has a bit for each of the eight flags in its highest byte.
+        let bits = |flags: &[u8; 8]| u64::from_le_bytes(*flags).wrapping_mul(0x0102_0408_1020_4080) >> 56;
+        let mut ends = flags.as_chunks().0.iter().rev().fold(0, |ends, flags| ends << 8 | bits(flags));
+        while ends != 0 {
+            visit(start + ends.trailing_zeros() as usize);
+            ends &= ends - 1;
+        }
     }
 }
 
