@@ -27,6 +27,16 @@ impl Listing {
             });
         }
     }
+
+    /// Removes the labels that are not asked about from the streams that have the one that is.
+    pub(crate) fn trim(&self, rows: &mut SelectedRows) {
+        let Listing::Values(name) = self else { return };
+        for stream in &mut rows.streams {
+            if let Some(Ok(only)) = stream.labels.get(name).map(|value| Labels::from_sorted([(name.as_str(), value)].into_iter())) {
+                stream.labels = only;
+            }
+        }
+    }
 }
 
 #[cfg(test)]

@@ -140,7 +140,7 @@ pub struct SelectRequest {
     /// Rows to leave out.
     #[prost(message, optional, tag = "9")]
     pub copies: ::core::option::Option<Copies>,
-    /// With `labels_only`, one stream for each value of this label is enough. If empty, one for each label name is.
+    /// With `labels_only`, one stream for each value of this label is enough, with no other label. If empty, one for each label name is.
     #[prost(string, optional, tag = "10")]
     pub listed_label: ::core::option::Option<::prost::alloc::string::String>,
 }

@@ -133,11 +133,16 @@ impl Service for Adapter {
             time_left,
             replies: Replies::default(),
         };
+        let listing = request.listing.clone();
         let selected = self.ingester.select(&tenant, request).await.map_err(|error| put_select_error(&error))?;
         let covered = selected.covered.iter().map(put_covered).collect();
         let head = wire::SelectResponse { covered, missing: selected.missing, ..Default::default() };
         let rows = selected.rows.map_err(|error| put_select_error(&error));
-        let rows = rows.map_ok(move |rows| stream::iter(select_responses(tenant.clone(), rows)).map(Ok)).try_flatten();
+        let responses = move |mut rows| {
+            listing.iter().for_each(|listing| listing.trim(&mut rows));
+            stream::iter(select_responses(tenant.clone(), rows)).map(Ok)
+        };
+        let rows = rows.map_ok(responses).try_flatten();
         Ok(Response::new(stream::iter([Ok(head)]).chain(rows).boxed()))
     }
 

@@ -100,6 +100,21 @@ fn selected_rows_come_as_they_were_found() {
     });
 }
 
+#[tokio::test]
+async fn a_list_of_values_comes_without_the_other_labels() {
+    let ingester = Arc::new(Scripted::default());
+    let wire = Wire::new(ingester.clone()).await;
+    let (with, without) = (labels(&[("app", "a"), ("pod", "p")]), labels(&[("app", "b")]));
+    for (listing, want) in [(Listing::Values("pod".to_owned()), labels(&[("pod", "p")])), (Listing::Names, with.clone())] {
+        let streams = [&with, &without].map(|labels| StreamChunks { labels: labels.clone(), chunks: Vec::new() }).into();
+        let rows = vec![SelectedRows { disk: DiskId(1), generation: GenerationPart { generation: Generation(1), part: 0 }, streams }];
+        *ingester.select.answer.lock() = Some(Ok(Answer { rows, ..Answer::default() }));
+        let selected = wire.client.select(&tenant(), SelectRequest { listing: Some(listing), ..request("{}") }).await.expect("it answers");
+        let came: Vec<SelectedRows> = selected.rows.try_collect().await.expect("all of it comes");
+        assert_eq!(came.iter().flat_map(|rows| &rows.streams).map(|stream| &stream.labels).collect::<Vec<_>>(), [&want, &without]);
+    }
+}
+
 #[test]
 fn followed_entries_come_in_their_order() {
     for_all(proptest::collection::vec(values::tail_batch(), 1..4), async |ingester, client, batches| {
