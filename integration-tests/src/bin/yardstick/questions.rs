@@ -115,6 +115,7 @@ pub fn questions() -> Vec<Question> {
             "{app=\"checkout\"} trace_id:=\"0000000000000000ffffffffffffffff\"",
         ),
         question("last 100 lines of an application", Lines, "{app=\"hdfs\"}", "{app=\"hdfs\"} | sort by (_time desc) limit 100"),
+        question("a selector that matches no stream", Lines, "{app=\"nowhere\"}", "{app=\"nowhere\"}"),
         question("label values", Values, "pod", ""),
         question(
             "lines by level, as Grafana's log volume asks, 360 steps",
