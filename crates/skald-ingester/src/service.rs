@@ -385,10 +385,11 @@ impl Drop for PanicAlarm {
 mod tests {
     use super::*;
     use skald_config::Limits;
-    use skald_model::TimeRange;
     use skald_model::seam::{CpuPool, Job};
+    use skald_model::{StreamRows, TimeRange};
+    use skald_rpc::Listing;
     use skald_store::{CacheSizes, MemoryStore};
-    use skald_testkit::SimWorld;
+    use skald_testkit::{SimWorld, labels, rows};
     use std::sync::atomic::AtomicU64;
 
     /// A pool that never runs its jobs.
@@ -405,13 +406,13 @@ mod tests {
         }
     }
 
-    /// Waits for its first push, on a pool that is busy for ever.
-    fn ingester(world: &SimWorld) -> Ingester {
+    /// Waits for its first push.
+    fn ingester(world: &SimWorld, cpu: Arc<dyn CpuPool>) -> Ingester {
         let sizes = CacheSizes { footers: 1, pages: 1, parts: 0, indexes: 1 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let opened = Catalog::open(Arc::new(MemoryStore::new()), world.clock.clone(), sizes, metrics).now_or_never();
         let (ingester, found) = Ingester::open(Parts {
-            seams: Seams { cpu: Arc::new(Busy::default()), ..world.seams() },
+            seams: Seams { cpu, ..world.seams() },
             config: Arc::default(),
             limits: Arc::new(Limits::default()),
             catalog: Arc::new(opened.expect("it is in memory").expect("it is empty")),
@@ -444,7 +445,7 @@ mod tests {
     #[test]
     fn who_asks_for_rows_is_not_kept_waiting_beyond_its_time() {
         let (world, tenant) = (SimWorld::new(1), TenantId::parse("t").expect("valid"));
-        let ingester = ingester(&world);
+        let ingester = ingester(&world, Arc::new(Busy::default()));
         let ask = |request| skald_rpc::Ingester::select(&ingester, &tenant, request);
         assert!(ask(select("{app=\"a\"}", None)).now_or_never().expect("nothing has to be compiled").is_ok());
         assert!(matches!(ask(select("{app=", None)).now_or_never(), Some(Err(SelectError::Selector(_)))));
@@ -452,6 +453,20 @@ mod tests {
         assert!((&mut waits).now_or_never().is_none());
         world.clock.advance(Duration::from_secs(5));
         assert!(matches!(waits.now_or_never(), Some(Err(SelectError::TimedOut))));
+    }
+
+    #[test]
+    fn a_listing_has_one_stream_for_each_value() {
+        let (world, tenant) = (SimWorld::new(1), TenantId::parse("t").expect("valid"));
+        let ingester: &dyn skald_rpc::Ingester = &ingester(&world, world.seams().cpu);
+        let stream = |pod: &str| StreamRows::new(labels(&[("app", "a"), ("pod", pod)]), rows(&[(world.seams().clock.now().0, "a line")]));
+        world.spawner.run(ingester.push(&tenant, PushBatch::new(["1", "2", "3"].map(stream).into()))).expect("it is taken");
+        for (name, want) in [("app", 1), ("pod", 3)] {
+            let request = SelectRequest { listing: Some(Listing::Values(name.to_owned())), ..select("{app=\"a\"}", None) };
+            let rows =
+                world.spawner.run(async { ingester.select(&tenant, request).await.expect("it answers").rows.collect::<Vec<_>>().await });
+            assert_eq!(rows.iter().flatten().map(|rows| rows.streams.len()).sum::<usize>(), want);
+        }
     }
 
     #[test]

@@ -184,8 +184,8 @@ fn the_byte_limit_holds_when_the_first_days_select_nothing() {
 
 #[derive(Debug, Clone)]
 enum Change {
-    /// Of one day.
-    Store(Vec<Entry>),
+    /// Of one day, and by so many ingesters.
+    Store(Vec<Entry>, u128),
     Remember(Vec<Entry>),
     Index,
 }
@@ -194,7 +194,7 @@ fn change() -> impl Strategy<Value = Change> {
     // Few times, so that entries come twice, and some of them at midnight.
     let entries = |day: i64, quarters: i64| prop::collection::vec((0..2usize, (0..quarters).prop_map(move |at| 24 * day + 6 * at)), 1..4);
     prop_oneof![
-        6 => (0..7i64).prop_flat_map(move |day| entries(day, 4)).prop_map(Change::Store),
+        6 => ((0..7i64).prop_flat_map(move |day| entries(day, 4)), 1..4u128).prop_map(|(entries, copies)| Change::Store(entries, copies)),
         1 => (0..6i64).prop_flat_map(move |day| entries(day, 8)).prop_map(Change::Remember),
         1 => Just(Change::Index),
     ]
@@ -231,9 +231,12 @@ proptest! {
         let mut is_indexed = true;
         for (change, from, length, limit) in steps {
             match change {
-                Change::Store(entries) => {
+                Change::Store(entries, copies) => {
                     all.extend(&entries);
-                    store(&mut world, entries);
+                    for disk in 1..=copies {
+                        world.disk = DiskId(disk);
+                        store(&mut world, entries.clone());
+                    }
                     is_indexed = false;
                 }
                 Change::Remember(entries) => {

@@ -72,6 +72,15 @@ mod tests {
         assert!(2 * of_one < of_all, "{of_one} {of_all}");
     }
 
+    #[test]
+    fn tenants_are_listed_though_no_object_has_their_label() {
+        let (mut world, tenants) = (World::new(Config::default(), Limits::default()), ["t", "u"].map(tenant));
+        tenants.iter().for_each(|tenant| world.store(tenant, &[(labels(&[("app", "a")]), rows(&[(5, "a line")]))], 100));
+        let (caller, all) = (world.querier.caller(tenants.into(), QueryTags::default()), Selector::compile(&[]).expect("valid"));
+        let (values, _) = block_on(world.querier.label_values(&caller, &all, "__tenant_id__", TimeRange::ALL)).expect("answered");
+        assert_eq!(Vec::from_iter(values), ["t", "u"]);
+    }
+
     proptest! {
         #![proptest_config(skald_testkit::property(64))]
 
