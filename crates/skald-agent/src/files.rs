@@ -12,7 +12,7 @@ pub use view::{FileMetrics, View};
 use crate::discovery::TargetTable;
 use crate::intake::Intake;
 use futures::channel::oneshot;
-use futures::future::{Either, select};
+use futures::future::{Either, FutureExt, select};
 use lines::FileLines;
 use parking_lot::Mutex;
 use skald_model::seam::{Clock, Spawner};
@@ -47,6 +47,7 @@ struct Shared {
     clock: Arc<dyn Clock>,
     orders: Mutex<Orders>,
     last_view: Arc<Mutex<Arc<View>>>,
+    ended: futures::future::Shared<oneshot::Receiver<()>>,
 }
 
 /// Pending requests to the thread.
@@ -62,10 +63,11 @@ struct Orders {
 impl FileReader {
     /// Starts the thread, which owns `tailer` and offers to `intake`.
     pub fn start(tailer: Tailer, intake: Arc<dyn Intake>, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) -> Self {
-        let shared =
-            Arc::new(Shared { waker: tailer.waker(), clock: Arc::clone(&clock), orders: Mutex::default(), last_view: Arc::default() });
+        let (alive, ended) = oneshot::channel();
+        let (waker, ended) = (tailer.waker(), ended.shared());
+        let shared = Arc::new(Shared { waker, clock: Arc::clone(&clock), orders: Mutex::default(), last_view: Arc::default(), ended });
         let room = Room { intake: Arc::clone(&intake), waker: tailer.waker(), spawner: Arc::clone(&spawner), asked: Arc::default() };
-        let thread = Thread { tailer, lines: FileLines::new(intake), jobs: None, clock, room, shared: Arc::clone(&shared) };
+        let thread = Thread { tailer, lines: FileLines::new(intake), jobs: None, clock, room, shared: Arc::clone(&shared), _alive: alive };
         spawner.spawn_thread("files", Box::new(move || thread.run()));
         FileReader(shared)
     }
@@ -107,6 +109,12 @@ impl FileReader {
         let _ = receive.await;
     }
 
+    /// Completes when the thread has ended, be it by a panic.
+    pub async fn ended(&self) {
+        // Nothing is ever sent.
+        let _ = self.0.ended.clone().await;
+    }
+
     fn order(&self, order: impl FnOnce(&mut Orders)) {
         order(&mut self.0.orders.lock());
         self.0.waker.wake();
@@ -145,6 +153,7 @@ struct Thread {
     clock: Arc<dyn Clock>,
     room: Room,
     shared: Arc<Shared>,
+    _alive: oneshot::Sender<()>,
 }
 
 impl Thread {

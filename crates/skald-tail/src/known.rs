@@ -1,9 +1,10 @@
 //! Positions of files that are not being read: those from a previous run, of removed targets and of finished files.
 
-use crate::position::{FilePosition, Fingerprint, HEAD_BYTES};
+use crate::position::{FileId, FilePosition, Fingerprint, HEAD_BYTES};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Maximum remembered files that are fully read but still exist.
 const DONE_MAX: usize = 4096;
@@ -18,6 +19,10 @@ pub(crate) struct Known {
     open: FxHashMap<u64, Vec<FilePosition>>,
     /// Their paths at startup. Plain positions for these paths are redundant.
     paths: FxHashSet<PathBuf>,
+    /// The keys of their targets at startup.
+    keys: FxHashSet<Arc<str>>,
+    /// Those that another target has started from since the last [`Known::take_inherited`].
+    inherited: FxHashSet<FileId>,
     /// Their inodes at startup, by fingerprint length and hash.
     contents: BTreeMap<u32, FxHashMap<u64, Vec<u64>>>,
     /// Promtail's positions.
@@ -52,6 +57,7 @@ impl Known {
         let mut known = Known { plain, ..Known::default() };
         for position in positions {
             known.paths.insert(position.path.clone());
+            known.keys.insert(position.target_key.clone());
             let Fingerprint { len, hash } = position.fingerprint;
             if len >= STRONG_BYTES {
                 known.contents.entry(len).or_default().entry(hash).or_default().push(position.inode);
@@ -112,7 +118,18 @@ impl Known {
             return Some(Begin::Resume(positions.swap_remove(at)));
         }
         // The labels of its target have changed, or another target reads it too.
-        positions.iter().find(|position| is_it(sought, position)).map(|other| Begin::At(other.offset))
+        let others = || positions.iter().filter(|position| is_it(sought, position));
+        self.inherited.extend(others().map(|other| other.id));
+        others().map(|other| other.offset).max().map(Begin::At)
+    }
+
+    pub(crate) fn take_inherited(&mut self) -> FxHashSet<FileId> {
+        std::mem::take(&mut self.inherited)
+    }
+
+    /// Whether a target had positions at startup.
+    pub(crate) fn began_with(&self, key: &str) -> bool {
+        self.keys.contains(key)
     }
 
     /// Removes and returns a target's remaining positions.

@@ -1,6 +1,6 @@
 //! Finds a file that left its path among the rotated files next to it, including compressed ones.
 
-use crate::position::{FilePosition, Fingerprint, Head};
+use crate::position::{FilePosition, Fingerprint, HEAD_BYTES, Head};
 use crate::target::Format;
 use crate::unpack::Unpacker;
 use rustc_hash::FxHashMap;
@@ -25,6 +25,8 @@ pub(crate) struct Sibling {
     pub created: Option<SystemTime>,
     /// The compression format, from the file name.
     pub format: Option<Format>,
+    /// If the count or date stands before the extension, as in `app-2.log`: that part without its digits.
+    pub infix: Option<String>,
 }
 
 /// Opens a regular file for reading and rejects anything else. Does not block on a FIFO.
@@ -82,7 +84,7 @@ pub(crate) fn rotated(path: &Path) -> Vec<Sibling> {
     let (Some(directory), Some(name)) = (path.parent(), path.file_name().and_then(|name| name.to_str())) else { return Vec::new() };
     let mut siblings = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let Some(format) = entry.file_name().to_str().and_then(|other| rotated_name(name, other)) else { continue };
+        let Some((format, infix)) = entry.file_name().to_str().and_then(|other| rotated_name(name, other)) else { continue };
         let Ok(meta) = entry.metadata() else { continue };
         if let (true, Ok(modified)) = (meta.is_file(), meta.modified()) {
             siblings.push(Sibling {
@@ -93,6 +95,7 @@ pub(crate) fn rotated(path: &Path) -> Vec<Sibling> {
                 modified,
                 created: meta.created().ok(),
                 format,
+                infix,
             });
         }
     }
@@ -109,22 +112,22 @@ pub(crate) fn by_content(siblings: &[Sibling], fingerprint: Fingerprint, offset:
     siblings.iter().find(|sibling| {
         unpacked += usize::from(sibling.format.is_some());
         let long_enough = sibling.format.is_some() || sibling.size >= offset;
-        long_enough && unpacked <= UNPACKED_MAX && begins_with(sibling, fingerprint)
+        long_enough && unpacked <= UNPACKED_MAX && head(&sibling.path, sibling.format).is_ok_and(|head| fingerprint.matches(&head))
     })
 }
 
-/// Whether the file's decompressed content matches `fingerprint`.
-pub(crate) fn begins_with(sibling: &Sibling, fingerprint: Fingerprint) -> bool {
-    let Ok((file, _)) = open(&sibling.path) else { return false };
-    match sibling.format {
-        None => Head::of(&file).is_ok_and(|head| fingerprint.matches(head.bytes())),
-        Some(format) => Unpacker::head(file, format, fingerprint.len as usize).is_ok_and(|head| fingerprint.matches(&head)),
+/// The first bytes of a file's content.
+pub(crate) fn head(path: &Path, format: Option<Format>) -> io::Result<Vec<u8>> {
+    let (file, _) = open(path)?;
+    match format {
+        None => Ok(Head::of(&file)?.bytes().to_vec()),
+        Some(format) => Unpacker::head(file, format, HEAD_BYTES),
     }
 }
 
-/// If `other` is a rotated name of `name`, returns its compression format. Examples: `app.log.1`, `app.log-20240131.gz`,
+/// If `other` is a rotated name of `name`, returns its compression format and infix. Examples: `app.log.1`, `app.log-20240131.gz`,
 /// `app-20240131.log`, `app.log.old`.
-fn rotated_name(name: &str, other: &str) -> Option<Option<Format>> {
+fn rotated_name(name: &str, other: &str) -> Option<(Option<Format>, Option<String>)> {
     let endings = [(".gz", Format::Gzip), (".zst", Format::Zstd), (".bz2", Format::Bzip2), (".lz4", Format::Lz4)];
     let packed = endings.iter().find_map(|(ending, format)| Some((other.strip_suffix(ending)?, *format)));
     let (bare, format) = packed.map_or((other, None), |(bare, format)| (bare, Some(format)));
@@ -138,7 +141,7 @@ fn rotated_name(name: &str, other: &str) -> Option<Option<Format>> {
         Some(middle) => matches!(middle, ".old" | ".bak") || is_count_or_date(middle),
         None => false,
     };
-    is_rotated.then_some(format)
+    is_rotated.then(|| (format, inside().filter(|_| after.is_none()).map(|infix| infix.replace(|c: char| c.is_ascii_digit(), ""))))
 }
 
 fn is_count_or_date(text: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Tails all files of a process, in rounds.
 
 mod api;
+mod between;
 mod changes;
 mod places;
 mod rotation;
@@ -145,6 +146,7 @@ impl Tailer {
         let gone: Vec<FileId> =
             self.readings.values().filter(|reading| !numbers.contains(&reading.target.number)).map(|reading| reading.id).collect();
         gone.into_iter().for_each(|id| self.unwant(id));
+        self.tree.forget_targets();
         self.scan_soon();
     }
 
@@ -215,14 +217,26 @@ impl Tailer {
     /// Drops the positions of files that have no target and no longer exist.
     fn forget(&mut self, lines: &mut dyn Lines) {
         self.forget_due = Some(self.turns.now + FORGET_PERIOD);
-        let keys: FxHashSet<&str> = self.targets.iter().map(|target| &*target.key).collect();
-        let gone = |position: &FilePosition| {
-            !keys.contains(&*position.target_key)
-                && position.path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
-        };
-        for position in self.known.take_where(gone) {
+        let gone = |position: &FilePosition| position.path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+        for position in self.take_orphans(gone) {
             lines.closed(position.id, &position, Closed::Lost);
         }
+    }
+
+    /// Drops the positions that a target has taken over from one that is gone. They would be stale when labels change again.
+    fn forget_inherited(&mut self, lines: &mut dyn Lines) {
+        let inherited = self.known.take_inherited();
+        if !inherited.is_empty() {
+            for position in self.take_orphans(|position| inherited.contains(&position.id)) {
+                lines.closed(position.id, &position, Closed::HandedOver);
+            }
+        }
+    }
+
+    /// Takes the `chosen` positions among those that have no target.
+    fn take_orphans(&mut self, chosen: impl Fn(&FilePosition) -> bool) -> Vec<FilePosition> {
+        let keys: FxHashSet<&str> = self.targets.iter().map(|target| &*target.key).collect();
+        self.known.take_where(|position| !keys.contains(&*position.target_key) && chosen(position))
     }
 
     /// Marks a reading whose target was removed.

@@ -87,6 +87,11 @@ impl Tree {
         found
     }
 
+    /// Call this when the list of targets changes. No new name matches until the next scan.
+    pub(crate) fn forget_targets(&mut self) {
+        self.directories.iter_mut().for_each(|directory| directory.interests.clear());
+    }
+
     /// Handles a new name in a watched directory. Returns the matches and whether a scan is needed.
     pub(crate) fn appeared(&mut self, watch: i32, name: &OsStr, targets: &[Arc<Target>], watcher: &mut Watcher) -> (Vec<Found>, bool) {
         let mut walk = Walk { tree: self, targets, watcher, found: Vec::new(), pending: Vec::new() };

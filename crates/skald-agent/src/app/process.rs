@@ -76,6 +76,8 @@ enum ProcessError {
     Server(#[from] ServerError),
     #[error("the system gives no threads, randomness or signals")]
     System(#[from] io::Error),
+    #[error("the thread that reads files has failed")]
+    Reader,
 }
 
 /// The action that a signal requests.
@@ -113,9 +115,15 @@ async fn live(flags: Flags, loaded: Loaded) -> Result<(), ProcessError> {
         Either::Right(_) => return Ok(()),
     };
     info!("agent runs");
-    while wishes.next().await == Some(Wish::Reload) {
-        // `reload` logs its own errors.
-        let _ = agent.reload().await;
+    let reloads = async {
+        while wishes.next().await == Some(Wish::Reload) {
+            // `reload` logs its own errors.
+            let _ = agent.reload().await;
+        }
+    };
+    // A restart goes on from the spool and the positions. Staying up would read no file and look healthy.
+    if let Either::Right(_) = select(pin!(reloads), pin!(agent.reader.ended())).await {
+        return Err(ProcessError::Reader);
     }
     info!("stopping");
     stop(&agent, server, &mut wishes).await;

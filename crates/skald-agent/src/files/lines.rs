@@ -173,7 +173,7 @@ impl Lines for FileLines {
             stamp: Timestamp(0),
             outbox: Vec::new(),
             position: Some(opened.position.clone()),
-            offered: opened.resumed.then(|| opened.position.clone()),
+            offered: None,
         };
         self.files.insert(opened.id, file);
         self.offer(opened.id);

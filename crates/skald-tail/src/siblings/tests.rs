@@ -2,7 +2,7 @@ use super::*;
 
 #[track_caller]
 fn check(name: &str, other: &str, want: Option<Option<Format>>) {
-    assert_eq!(rotated_name(name, other), want, "{other} of {name}");
+    assert_eq!(rotated_name(name, other).map(|(format, _)| format), want, "{other} of {name}");
 }
 
 #[test]

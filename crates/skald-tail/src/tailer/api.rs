@@ -79,8 +79,6 @@ pub struct OpenedFile<'a> {
     pub size: u64,
     /// Whether the target is configured to decompress it.
     pub compressed: bool,
-    /// Whether reading resumes from a known position.
-    pub resumed: bool,
     /// Save this now, so that a restart finds the file even if it is rotated before any of it is read.
     pub position: &'a FilePosition,
 }

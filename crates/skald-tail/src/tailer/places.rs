@@ -50,6 +50,7 @@ impl Tailer {
         }
         self.watch_readings();
         self.close_idle();
+        self.forget_inherited(lines);
         for key in std::mem::take(&mut self.unsearched) {
             self.search(&key, lines);
         }
@@ -260,7 +261,6 @@ impl Tailer {
             offset: reading.offset,
             size: reading.size,
             compressed: reading.is_compressed(),
-            resumed: reading.offset > 0,
             position: &reading.position(),
         });
         self.by_identity.insert(reading.identity(), id);

@@ -3,17 +3,15 @@
 use super::places::Start;
 use super::{Closed, Lines, Tailer};
 use crate::known::{Begin, STRONG_BYTES, Sought};
-use crate::position::{FileId, FilePosition, Fingerprint, HEAD_BYTES, Head};
+use crate::position::{FileId, FilePosition, Fingerprint, Head};
 use crate::reading::{Content, Place, Reading};
 use crate::siblings::{self, Sibling};
 use crate::target::Target;
-use crate::unpack::Unpacker;
-use std::fs::{self, Metadata};
+use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 impl Tailer {
     /// Locates the files that left their paths in this round.
@@ -35,8 +33,12 @@ impl Tailer {
     /// Looks for the known files of a target that no pattern found.
     pub(super) fn search(&mut self, key: &str, lines: &mut dyn Lines) {
         let Some(target) = self.targets.iter().find(|target| *target.key == *key).cloned() else { return };
-        let mut found = Vec::new();
-        for position in self.known.take_rest(key) {
+        let (mut found, mut rest) = (Vec::new(), self.known.take_rest(key));
+        if !self.known.began_with(key) {
+            // Its labels may have changed while the process was down.
+            rest.extend(self.take_orphans(|position| target.wants(&position.path)));
+        }
+        for position in rest {
             let unread = !self.by_identity.contains_key(&(target.number, position.device, position.inode));
             let unreadable = unread && fs::metadata(&position.path).is_ok_and(|meta| meta.ino() == position.inode);
             if unreadable || self.readings.contains_key(&position.id) {
@@ -48,7 +50,8 @@ impl Tailer {
                 let is_restored = is_restored(&reading, &position);
                 let id = self.insert(reading, lines);
                 self.read_first(id);
-                if !is_restored {
+                // The files after an orphan may have been read under yet other labels.
+                if !is_restored && *position.target_key == *key {
                     found.push(id);
                 }
             } else {
@@ -161,7 +164,7 @@ impl Tailer {
     }
 
     /// Whether the target reads the sibling anyway.
-    fn is_read(&self, target: &Target, sibling: &Sibling) -> bool {
+    pub(super) fn is_read(&self, target: &Target, sibling: &Sibling) -> bool {
         target.wants(&sibling.path) || self.by_identity.contains_key(&(target.number, sibling.device, sibling.inode))
     }
 
@@ -189,40 +192,9 @@ impl Tailer {
         }
     }
 
-    /// The rotated files that came after that of `reading` and that nobody reads, newest first. `None` if its file is not at hand.
-    fn between(&self, reading: &Reading) -> Option<Vec<Sibling>> {
-        let (own, is_packed) = (content_meta(reading)?, reading.packed_as.is_some());
-        let mut younger = siblings::rotated(reading.real_path());
-        younger.retain(|sibling| {
-            sibling.inode != own.ino() && !self.is_read(&reading.target, sibling) && is_younger(sibling, &own, is_packed)
-        });
-        let (copies, mut between): (Vec<_>, Vec<_>) = younger.into_iter().partition(|sibling| is_copy(sibling, reading.fingerprint));
-        let own_packed = if is_packed { own.created().ok() } else { copies.iter().find_map(|copy| copy.format.and(copy.created)) };
-        between.retain(|sibling| !was_packed_before(sibling, own_packed.or_else(|| deleted_at(&own))) && !self.is_spare(reading, sibling));
-        Some(between)
-    }
-
-    /// Whether the lines of a rotated file come from elsewhere: from the file that is still being copied or compressed to it, or from one
-    /// that was read at the same path.
-    fn is_spare(&self, reading: &Reading, sibling: &Sibling) -> bool {
-        if sibling.format.is_none() {
-            let head =
-                siblings::open(reading.real_path()).ok().filter(|(_, meta)| sibling.size <= meta.len()).map(|(file, _)| Head::of(&file));
-            return matches!(head, Some(Ok(head)) if is_copy(sibling, Fingerprint::of(head.bytes())));
-        }
-        let is_before = |other: &Reading| other.target.number == reading.target.number && other.path == reading.path && !other.is_at();
-        let open = self.readings.values().filter(|other| is_before(other)).map(|other| other.fingerprint);
-        let mut read = open.chain(self.known.done_at(&reading.target.key, &reading.path)).filter(|other| other.len >= STRONG_BYTES);
-        let plain = sibling.path.with_extension("");
-        (plain != reading.real_path() && plain.exists()) || read.any(|other| siblings::begins_with(sibling, other))
-    }
-
     fn rotated_reading(&mut self, target: &Arc<Target>, path: &Arc<Path>, sibling: &Sibling) -> Option<Reading> {
         let (file, meta) = siblings::open(&sibling.path).ok()?;
-        let head = match sibling.format {
-            None => Head::of(&file).ok()?.bytes().to_vec(),
-            Some(format) => Unpacker::head(siblings::open(&sibling.path).ok()?.0, format, HEAD_BYTES).ok()?,
-        };
+        let head = siblings::head(&sibling.path, sibling.format).ok()?;
         let (device, inode) = (meta.dev(), meta.ino());
         let sought = Sought { key: &target.key, path, device, inode, head: &head, compressed: false, is_copy: &|_| false };
         let (id, offset) = match self.known.take(&sought) {
@@ -258,38 +230,4 @@ impl Tailer {
 fn is_restored(reading: &Reading, position: &FilePosition) -> bool {
     let is_copy = reading.packed_as.is_none() && reading.inode != position.inode;
     is_copy && !fs::metadata(&position.path).is_ok_and(|meta| meta.ino() == position.inode)
-}
-
-fn content_meta(reading: &Reading) -> Option<Metadata> {
-    match (&reading.content, &reading.packed_as) {
-        (Content::Plain(open), _) => open.file.metadata().ok(),
-        (_, Some(packed)) => fs::metadata(&packed.0).ok().filter(|meta| meta.ino() == reading.inode),
-        _ => None,
-    }
-}
-
-/// Whether a rotated file was modified after `own` and not created before it. A compressed file's creation time is ignored, because it is
-/// the time of compression.
-fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
-    let (born, own_born) = (sibling.created, own.created().ok());
-    let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
-    own.modified().is_ok_and(|own| sibling.modified >= own) && !born_before
-}
-
-/// Whether an archive only looks younger than a file that was compressed or deleted at `own`, if at all. The kubelet and most logging
-/// libraries date an archive by its compression, and they compress and delete the oldest file first.
-fn was_packed_before(sibling: &Sibling, own: Option<SystemTime>) -> bool {
-    let packed = sibling.created.filter(|created| sibling.format.is_some() && *created < sibling.modified);
-    packed.is_some_and(|packed| own.is_none_or(|own| packed < own))
-}
-
-fn deleted_at(meta: &Metadata) -> Option<SystemTime> {
-    let changed = Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec() as u32);
-    SystemTime::UNIX_EPOCH.checked_add(changed).filter(|_| meta.nlink() == 0)
-}
-
-/// Whether a rotated file appears to be a copy of the one with `fingerprint`.
-fn is_copy(sibling: &Sibling, fingerprint: Fingerprint) -> bool {
-    let telling = if sibling.format.is_some() { 1 } else { STRONG_BYTES };
-    fingerprint.len >= telling && siblings::begins_with(sibling, fingerprint)
 }

@@ -98,7 +98,6 @@ impl World {
             offset: 0,
             size: 0,
             compressed: false,
-            resumed: false,
             position: &position(0),
         };
         lines.opened(&opened);
@@ -197,14 +196,23 @@ fn a_file_that_is_done_lets_go_of_everything() {
 }
 
 #[test]
-fn a_file_that_is_gone_on_with_is_known_already() {
+fn a_position_that_was_taken_over_is_saved_before_the_next_line() {
     let recorder = Arc::<Recorder>::default();
     let mut lines = FileLines::new(Arc::clone(&recorder) as _);
     lines.set_targets(targets("[]"));
     let position = position(5);
     let (key, path) = (key(), Path::new("/log/a"));
-    lines.opened(&OpenedFile { id: ID, target_key: &key, path, offset: 5, size: 9, compressed: false, resumed: true, position: &position });
-    assert_eq!(*recorder.offers.lock(), [""; 0]);
+    lines.opened(&OpenedFile { id: ID, target_key: &key, path, offset: 5, size: 9, compressed: false, position: &position });
+    assert_eq!(*recorder.offers.lock(), [" | 5"]);
+}
+
+#[test]
+fn the_end_of_the_thread_is_noticed() {
+    let seams = skald_testkit::SimWorld::new(1).seams();
+    let tailer = skald_tail::Tailer::new(Default::default(), seams.random, Vec::new(), Default::default()).unwrap();
+    let reader = crate::files::FileReader::start(tailer, Arc::<Recorder>::default(), seams.clock, seams.spawner);
+    assert!(reader.ended().now_or_never().is_none());
+    futures::executor::block_on(reader.stop().then(|()| reader.ended()));
 }
 
 #[test]

@@ -322,6 +322,43 @@ fn copies_that_were_made_between_two_looks_are_read_once() {
 }
 
 #[test]
+fn logs_whose_names_only_look_rotated_are_left_alone() {
+    for (rotated, other, is_read) in
+        [("a.log.1", "a_2.log", false), ("a-1.log", "a_2.log", false), ("a-1.log", "a-2.log", true), ("a.log.1", "a.log.7", false)]
+    {
+        let mut bench = Bench::new("a.log", true);
+        bench.targets.push(target(&bench.dir, "two", "*.7"));
+        bench.write("a.log", text(0, 1));
+        bench.restart().go().write(other, text(1, 1));
+        bench.rename("a.log", rotated);
+        bench.go();
+        let of_first = bench.sink.positions.values().filter(|position| &*position.target_key == "one").count();
+        assert_eq!(of_first, 1 + usize::from(is_read), "{other} beside {rotated}");
+    }
+}
+
+#[test]
+fn files_that_begin_with_the_same_header_are_told_apart() {
+    for packs in [false, true] {
+        let (mut bench, header) = (Bench::new("a.log", true), text(999, 1));
+        let rotate = |bench: &Bench, day: usize| {
+            bench.rename("a.log", &format!("a.log.2026010{day}"));
+            bench.write("a.log", &header);
+            packs.then(|| bench.gzip_anew(&format!("a.log.2026010{day}")));
+        };
+        bench.write("a.log", &header);
+        rotate(bench.go(), 0);
+        bench.drain().drain();
+        for day in 1..4 {
+            bench.append("a.log", text(day, 1));
+            rotate(&bench, day);
+        }
+        let lines = bench.drain().drain().taken_sorted();
+        assert_eq!(lines, [texts(1, 3), vec![header.trim_end().to_owned(); 5]].concat(), "{packs}");
+    }
+}
+
+#[test]
 fn a_file_that_was_done_goes_on_when_it_is_found_between_others() {
     Bench::both("a.log", |mut bench| {
         bench.write("a.log", text(0, 2));

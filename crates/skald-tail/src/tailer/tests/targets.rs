@@ -129,3 +129,40 @@ fn a_bad_target_harms_no_other() {
     bench.write("a.log", "one\n");
     bench.restart().go().expect(["one"]);
 }
+
+#[test]
+fn a_file_that_appears_while_targets_change_is_read_by_its_own() {
+    for kept in [1..3, 1..2] {
+        let mut bench = Bench::new("*.log", true);
+        let names = ["a", "b", "c"];
+        names.iter().for_each(|name| fs::create_dir(bench.path(name)).unwrap());
+        bench.targets = names.map(|name| target(&bench.dir, name, &format!("{name}/*.log"))).into();
+        bench.restart().go();
+        bench.tailer.set_targets(bench.targets[kept].to_vec());
+        bench.write("b/0.log", "one\n");
+        bench.go().expect(["one"]);
+        assert_eq!(bench.sink.positions.values().map(|position| &*position.target_key).collect::<Vec<_>>(), ["b"]);
+    }
+}
+
+#[test]
+fn nothing_is_read_again_however_often_labels_change_between_runs() {
+    let mut bench = Bench::new("a.log", true);
+    for (round, key) in ["one", "two", "three", "one", "two"].into_iter().enumerate() {
+        bench.targets[0].key = key.into();
+        bench.append("a.log", text(round, 1));
+        assert_eq!(bench.restart().go().taken(), texts(round, 1));
+        assert_eq!(bench.sink.positions.len(), 1);
+    }
+}
+
+#[test]
+fn a_file_that_was_rotated_while_labels_changed_is_read_to_its_end() {
+    let mut bench = Bench::new("a.log", true);
+    bench.write("a.log", text(0, 2));
+    bench.go().append("a.log", text(2, 1));
+    bench.rename("a.log", "a.log.1");
+    bench.write("a.log", text(3, 1));
+    bench.targets[0].key = "labels changed".into();
+    assert_eq!(bench.restart().go().taken_sorted(), texts(0, 4));
+}

@@ -1,0 +1,86 @@
+//! Tells which rotated files came after a known one at its path, and were never seen there.
+
+use super::Tailer;
+use crate::known::STRONG_BYTES;
+use crate::position::{Fingerprint, Head};
+use crate::reading::{Content, Reading};
+use crate::siblings::{self, Sibling};
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
+use std::time::{Duration, SystemTime};
+
+impl Tailer {
+    /// Those that nobody reads, newest first. `None` if the file of `reading` is not at hand.
+    pub(super) fn between(&self, reading: &Reading) -> Option<Vec<Sibling>> {
+        let ((own, head), is_packed) = (content_of(reading)?, reading.packed_as.is_some());
+        let (mut selves, mut others) = (Vec::new(), Vec::new());
+        for sibling in siblings::rotated(reading.real_path()) {
+            let is_wanted = || self.is_read(&reading.target, &sibling) || self.targets.iter().any(|target| target.wants(&sibling.path));
+            if sibling.inode == own.ino() {
+                selves.push(sibling);
+            } else if is_younger(&sibling, &own, is_packed)
+                && !is_wanted()
+                && let Ok(begins) = siblings::head(&sibling.path, sibling.format).map(|head| Fingerprint::of(&head))
+            {
+                let is_copy = begins == head && (sibling.format.is_some() || head.len >= STRONG_BYTES);
+                if is_copy { selves.push(sibling) } else { others.push((sibling, begins)) }
+            }
+        }
+        let left = selves.iter().find(|own| own.format.is_some()).map(|own| own.created).or_else(|| deleted_at(&own).map(Some));
+        others.retain(|(sibling, begins)| {
+            // `app-2.log` may be another program's log, unless the known file got such a name too.
+            let is_named_alike = sibling.infix.is_none() || selves.iter().any(|own| own.infix == sibling.infix);
+            is_named_alike && !is_older_archive(sibling, left) && !self.is_spare(reading, sibling, *begins)
+        });
+        Some(others.into_iter().map(|(sibling, _)| sibling).collect())
+    }
+
+    /// Whether the lines of a rotated file come from elsewhere: from the file that is still being copied or compressed to it, or from one
+    /// that was read at the same path.
+    fn is_spare(&self, reading: &Reading, sibling: &Sibling, begins: Fingerprint) -> bool {
+        if sibling.format.is_none() {
+            let current = siblings::open(reading.real_path()).ok().filter(|(_, meta)| sibling.size <= meta.len());
+            return begins.len >= STRONG_BYTES
+                && current.is_some_and(|(file, _)| Head::of(&file).is_ok_and(|head| begins.matches(head.bytes())));
+        }
+        let is_before = |other: &Reading| other.target.number == reading.target.number && other.path == reading.path && !other.is_at();
+        let open = self.readings.values().filter(|other| is_before(other)).map(|other| other.fingerprint);
+        let plain = sibling.path.with_extension("");
+        (plain != reading.real_path() && plain.exists())
+            || open.chain(self.known.done_at(&reading.target.key, &reading.path)).any(|other| other == begins)
+    }
+}
+
+/// The metadata of a reading's file, and its fingerprint as it is now. The reading's own may cover only a header that all files have.
+fn content_of(reading: &Reading) -> Option<(Metadata, Fingerprint)> {
+    match (&reading.content, reading.packed_as.as_deref()) {
+        (Content::Plain(open), _) => Some((open.file.metadata().ok()?, Fingerprint::of(Head::of(&open.file).ok()?.bytes()))),
+        (_, Some((path, format))) => {
+            let meta = std::fs::metadata(path).ok().filter(|meta| meta.ino() == reading.inode)?;
+            Some((meta, Fingerprint::of(&siblings::head(path, Some(*format)).ok()?)))
+        }
+        _ => None,
+    }
+}
+
+/// Whether a rotated file was modified after `own` and not created before it. A compressed file's creation time is ignored, because it is
+/// the time of compression.
+fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
+    let (born, own_born) = (sibling.created, own.created().ok());
+    let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
+    own.modified().is_ok_and(|own| sibling.modified >= own) && !born_before
+}
+
+/// Whether an archive only looks younger than the known file. The kubelet and most logging libraries date an archive by its compression,
+/// but they compress and delete the oldest file first.
+///
+/// `left` is `None` unless the known file was compressed or deleted. It then has the time, if the file system tells it.
+fn is_older_archive(sibling: &Sibling, left: Option<Option<SystemTime>>) -> bool {
+    let packed = sibling.created.filter(|created| *created < sibling.modified);
+    sibling.format.is_some() && left.is_none_or(|left| packed.zip(left).is_some_and(|(packed, left)| packed < left))
+}
+
+fn deleted_at(meta: &Metadata) -> Option<SystemTime> {
+    let changed = Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec() as u32);
+    SystemTime::UNIX_EPOCH.checked_add(changed).filter(|_| meta.nlink() == 0)
+}
