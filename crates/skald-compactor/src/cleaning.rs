@@ -6,7 +6,7 @@ use crate::merging::{Failure, MERGES_MAX};
 use crate::removals::{Effect, Removals};
 use crate::retention::periods::Periods;
 use skald_deletes::{Deletion, InForce, LATE, Progress};
-use skald_model::{Day, TenantId, Timestamp};
+use skald_model::{Day, TenantId, TimeRange, Timestamp};
 use skald_runtime::chain;
 use skald_store::hash_chain::{ObjectRecord, Reason, Step};
 use skald_store::{DataObject, Merge, TableId};
@@ -64,7 +64,14 @@ impl Compactor {
         let over = now.minus(LATE).minus(self.config.compactor.retention_delete_delay);
         // These become processed, or end, if their days turn out clean.
         let mut ending: Vec<_> = in_force.requests(tenant).zip(due).collect();
-        ending.retain(|(request, _)| request.processed.is_none_or(|at| at <= over) && in_force.holds(tenant, request.range()).is_empty());
+        ending.retain(|(request, _)| match request.processed {
+            None => in_force.holds(tenant, request.range()).is_empty(),
+            // A hold keeps the undo window of its whole day open.
+            Some(at) => {
+                at <= over
+                    && in_force.holds(tenant, TimeRange::new(Day::of(request.start).start(), Day::of(request.end).range().end)).is_empty()
+            }
+        });
         for (day, _) in self.catalog.days(tenant) {
             let id = TableId { tenant: tenant.clone(), day };
             let removals = Removals::new(&id, &in_force, due, periods.clone());

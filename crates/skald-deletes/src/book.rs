@@ -41,15 +41,15 @@ pub enum BookError {
     #[error("find out which lines were deleted")]
     Store(#[from] NumberedError),
     /// It is damaged, or of a later version.
-    #[error("the delete requests in '{FOLDER}' cannot be understood")]
-    Unreadable(#[from] serde_json::Error),
+    #[error("the delete requests in '{FOLDER}{0:020}' cannot be understood")]
+    Unreadable(u64, #[source] serde_json::Error),
 }
 
 impl BookError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(source) => source.kind(),
-            Self::Unreadable(_) => ErrorKind::Corrupt,
+            Self::Unreadable(..) => ErrorKind::Corrupt,
         }
     }
 }
@@ -61,7 +61,7 @@ impl Book {
     /// See [`BookError`].
     pub async fn newest(store: &dyn ObjectStore) -> Result<Book, BookError> {
         match Numbered::new(store, FOLDER).newest().await? {
-            Some((_, text)) => Ok(serde_json::from_slice(&text)?),
+            Some((number, text)) => serde_json::from_slice(&text).map_err(|error| BookError::Unreadable(number, error)),
             None => Ok(Book::default()),
         }
     }
@@ -82,7 +82,7 @@ impl Book {
     /// # Errors
     /// When the store fails. The book may still take effect, now or later.
     pub(crate) async fn publish(&self, store: &dyn ObjectStore) -> Result<bool, BookError> {
-        let text = Bytes::from(serde_json::to_vec(self)?);
+        let text = Bytes::from(serde_json::to_vec(self).map_err(|error| BookError::Unreadable(self.number, error))?);
         Ok(Numbered::new(store, FOLDER).publish(self.number, text).await?)
     }
 }
@@ -103,6 +103,6 @@ mod tests {
         assert_eq!(block_on(Book::newest(&store)).expect("it can be read").requests[0].end, skald_model::Timestamp(2));
         put(2, "no book".to_owned());
         let error = block_on(Book::newest(&store)).expect_err("it is none");
-        assert_eq!((error.kind(), error.to_string().contains("~deletes/")), (ErrorKind::Corrupt, true));
+        assert_eq!((error.kind(), error.to_string().contains("~deletes/00000000000000000002")), (ErrorKind::Corrupt, true));
     }
 }

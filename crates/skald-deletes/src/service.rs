@@ -220,7 +220,8 @@ impl Deletes {
             if book.requests.iter().filter(|request| request.tenant == *tenant).count() >= REQUESTS_MAX {
                 return Err(DeletesError::TooMany);
             }
-            book.last_request += 1;
+            // Objects record the last number applied to them, so numbers must rise even after books were lost.
+            book.last_request = (book.last_request + 1).max(u64::try_from(created.0 / 1_000_000).unwrap_or(0));
             let (id, tenant, query, number) = (id.clone(), tenant.clone(), query.to_owned(), book.last_request);
             book.requests.push(Request { number, id, tenant, query, start, end, created, processed: None, removed: 0 });
             Ok(())

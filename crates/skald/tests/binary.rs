@@ -136,11 +136,15 @@ fn fsck_names_everything_that_is_bad_or_missing() {
     std::fs::create_dir_all(&day).unwrap();
     std::fs::write(day.join(format!("{:032x}-0000000001-0-default", 1)), "no object").unwrap();
     std::fs::write(dir.path().join("objects/~lock"), "").unwrap();
+    let book = format!("~deletes/{:020}", 3);
+    std::fs::create_dir(dir.path().join("objects/~deletes")).unwrap();
+    std::fs::write(dir.path().join("objects").join(&book), "{").unwrap();
     std::fs::create_dir(dir.path().join("wal")).unwrap();
     std::fs::write(dir.path().join("wal/next-generation"), "no number").unwrap();
     let (code, text) = fsck(dir.path());
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("-0000000001-0-default: ") && text.contains("bad: the log: ") && !text.contains("~lock"), "{text}");
+    assert!(text.contains(&book), "{text}");
 }
 
 #[test]

@@ -103,6 +103,20 @@ fn a_request_stays_in_force_while_a_hold_keeps_lines_that_came_late() {
 }
 
 #[test]
+fn deletes_work_after_the_earlier_requests_were_lost() {
+    let server = Server::start(world(8));
+    server.store("a1 b2 c3");
+    server.delete(r#"{app="a"}"#, 0, 5);
+    server.settle();
+    server.remove(&server.names(skald_deletes::FOLDER));
+    let server = server.restart(|_| {});
+    server.delete(r#"{app="b"}"#, 0, 5);
+    assert_eq!(server.shown(), "c3");
+    server.settle();
+    assert_eq!(server.stored(), "c3");
+}
+
+#[test]
 fn fsck_does_not_bring_back_an_object_that_a_delete_took_whole() {
     for undelete in [false, true] {
         let server = Server::start(world(7));

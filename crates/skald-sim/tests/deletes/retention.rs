@@ -113,6 +113,17 @@ fn days_objects_and_streams_come_back_within_the_undo_window_and_not_after_it() 
 }
 
 #[test]
+fn deleted_lines_stay_gone_when_a_hold_on_other_hours_kept_their_day() {
+    let server = keeping(2, &[]);
+    server.store("a1 b1");
+    server.compact_after(0);
+    server.delete(r#"{app="a"}"#, 0, 2);
+    server.hold(19, 21);
+    [CANCEL_HOURS, 1, 40 * 24, 25].into_iter().for_each(|hours| server.compact_after(hours));
+    assert_eq!(server.restart(without_retention).fsck(true).shown(), "b1");
+}
+
+#[test]
 fn a_hold_keeps_the_undo_window_open() {
     let server = keeping(2, &[]);
     server.store("a1");

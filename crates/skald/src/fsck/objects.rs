@@ -1,9 +1,10 @@
-//! Data objects, manifests and index files.
+//! Data objects, manifests, index files and delete requests.
 
 use super::{Failure, Report, say};
 use skald_block::verify_object;
 use skald_compactor::{Inspector, Rebuilt};
 use skald_config::{S3Config, S3Url};
+use skald_deletes::Book;
 use skald_model::DiskId;
 use skald_model::seam::{Disk, Seams};
 use skald_runtime::{CrossbeamPool, Metrics, OsRandom, StdDisk, SystemClock, TokioSpawner, chain};
@@ -70,7 +71,7 @@ impl Store {
         }
     }
 
-    /// Reads every data object in full and checks manifests and indexes against them.
+    /// Reads every data object in full and checks manifests and indexes against them, and the delete requests.
     pub(super) async fn check(&self, report: &mut Report) -> Result<(), Failure> {
         for meta in self.inspector.store.list("").await? {
             match meta.name.parse() {
@@ -88,6 +89,7 @@ impl Store {
                 Err(_) => report.bad.push(format!("{}: not the name of a data object", meta.name)),
             }
         }
+        report.bad.extend(Book::newest(self.inspector.store.as_ref()).await.err().map(|error| chain(&error).to_string()));
         for table in self.inspector.tables() {
             report.tables += 1;
             report.bad.extend(self.inspector.check(&table).await?);
