@@ -100,6 +100,10 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
     // One URL is enough: queriers forward pushes.
     cluster.queriers[1].push("", &push_body(&[("job", "chaos")], &[(now_ns(), "c")]));
     expect(&cluster, &["a", "b", "c"]);
+    cluster.distributors.iter().for_each(|distributor| distributor.signal("-STOP"));
+    let waited = cluster.queriers[1].post("/loki/api/v1/push", &[], b"");
+    assert!(waited.status == 503 && waited.text().contains("has left the ring"), "{}", waited.text());
+    cluster.distributors.iter().for_each(|distributor| distributor.signal("-CONT"));
     let start = now_ns() / 1_000_000_000 - 3600;
     let delete = format!("/loki/api/v1/delete?query=%7Bjob%3D%22chaos%22%7D%20%7C%3D%20%22b%22&start={start}");
     assert_eq!(cluster.queriers[0].post(&delete, &[], b"").status, 204);

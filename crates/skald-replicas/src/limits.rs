@@ -4,6 +4,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use skald_config::{Limits, TenantLimits};
 use skald_model::TenantId;
+use skald_ring::{View, part_token};
 use std::sync::Arc;
 
 /// Maximum tenants with cached limits.
@@ -23,29 +24,36 @@ struct Kept {
 }
 
 /// How limits are divided at the moment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Division {
-    /// Processes that share the tenant's rate of pushes.
-    pub distributors: usize,
-    /// Ingesters that take pushes.
-    pub ingesters: usize,
-    /// How many of them keep each stream.
-    pub copies: usize,
+#[derive(Debug, Clone)]
+pub enum Division {
+    /// So many share the tenant's rate of pushes.
+    Distributors(usize),
+    /// The member with this id takes its share of the tenant's streams.
+    Ingester(Arc<str>, Arc<View>),
 }
 
 impl Division {
-    /// For a standalone process.
-    pub const NONE: Division = Division { distributors: 1, ingesters: 1, copies: 1 };
+    fn is_same(&self, other: &Division) -> bool {
+        match (self, other) {
+            (Division::Distributors(one), Division::Distributors(two)) => one == two,
+            (Division::Ingester(_, one), Division::Ingester(_, two)) => Arc::ptr_eq(one, two),
+            _ => false,
+        }
+    }
 
-    fn of(self, whole: &Limits) -> Limits {
-        // The streams of a small tenant all live on the same ingesters.
-        let sets = crate::push::parts(whole) as usize;
-        let holders = self.ingesters.min(sets.saturating_mul(self.copies)).max(1);
-        let share = |streams: usize| (streams * self.copies.min(holders)).div_ceil(holders);
-        Limits {
-            ingestion_rate_mb: whole.ingestion_rate_mb / self.distributors.max(1) as f64,
-            max_global_streams_per_user: share(whole.max_global_streams_per_user),
-            ..whole.clone()
+    fn of(&self, tenant: &TenantId, whole: &Limits) -> Limits {
+        match self {
+            Division::Distributors(count) => {
+                Limits { ingestion_rate_mb: whole.ingestion_rate_mb / (*count).max(1) as f64, ..whole.clone() }
+            }
+            Division::Ingester(id, view) => {
+                let (parts, all) = (crate::push::parts(whole), whole.max_global_streams_per_user);
+                let is_own = |part: &u64| view.owners(part_token(tenant, *part)).iter().any(|owner| *owner.id == **id);
+                // A distributor with another view may send it a part although it owns none.
+                let share = all.div_ceil(parts as usize).saturating_mul((0..parts).filter(is_own).count().max(1));
+                // Streams fall into parts by their hash. This is four standard deviations or more.
+                Limits { max_global_streams_per_user: share.saturating_add(4 * share.isqrt()).min(all), ..whole.clone() }
+            }
         }
     }
 }
@@ -59,17 +67,14 @@ impl<D: Fn() -> Division + Send + Sync + 'static> DividedLimits<D> {
 impl<D: Fn() -> Division + Send + Sync + 'static> TenantLimits for DividedLimits<D> {
     fn limits(&self, tenant: &TenantId) -> Arc<Limits> {
         let (whole, by) = (self.whole.limits(tenant), (self.divide)());
-        if by == Division::NONE {
-            return whole;
-        }
         let mut kept = self.kept.lock();
-        if let Some(known) = kept.get(tenant).filter(|known| known.by == by && Arc::ptr_eq(&known.whole, &whole)) {
+        if let Some(known) = kept.get(tenant).filter(|known| known.by.is_same(&by) && Arc::ptr_eq(&known.whole, &whole)) {
             return known.part.clone();
         }
         if kept.len() >= KEPT_MAX {
             kept.clear();
         }
-        let part = Arc::new(by.of(&whole));
+        let part = Arc::new(by.of(tenant, &whole));
         kept.insert(tenant.clone(), Kept { whole, by, part: part.clone() });
         part
     }
@@ -79,22 +84,23 @@ impl<D: Fn() -> Division + Send + Sync + 'static> TenantLimits for DividedLimits
 mod tests {
     use super::*;
 
-    #[track_caller]
-    fn check(rate: f64, by: Division, want: (f64, usize)) {
-        let whole = Limits { ingestion_rate_mb: rate, max_global_streams_per_user: 6000, ..Limits::default() };
-        let part = by.of(&whole);
-        assert_eq!((part.ingestion_rate_mb, part.max_global_streams_per_user), want, "{by:?}");
-    }
-
     #[test]
-    fn a_rate_is_divided_by_distributors_and_streams_by_those_who_hold_them() {
-        let by = |distributors, ingesters| Division { distributors, ingesters, copies: 3 };
-        check(4.0, by(2, 3), (2.0, 6000));
-        // All streams of a small tenant are on the same three.
-        check(4.0, by(1, 30), (4.0, 6000));
-        check(400.0, by(4, 30), (100.0, 600));
-        check(8.0, by(1, 30), (8.0, 3000));
-        check(4.0, by(1, 2), (4.0, 6000));
+    fn every_ingester_has_room_for_its_streams_of_a_tenant_at_the_limit() {
+        const STREAMS: usize = 1000;
+        let streams: Vec<_> = (0..STREAMS).map(|number| skald_testkit::labels(&[("pod", &number.to_string())])).collect();
+        for (count, zones, rate) in [(3, 3, 16.0), (4, 3, 16.0), (4, 4, 8.0), (5, 3, 100.0), (30, 3, 4.0), (30, 30, 400.0)] {
+            let mut members = Vec::new();
+            (0..count).for_each(|number| members.push(crate::testing::member(number, &(number % zones).to_string(), &members)));
+            let whole = Limits { ingestion_rate_mb: rate, max_global_streams_per_user: STREAMS, ..Limits::default() };
+            let (view, tenant) = (Arc::new(View::new(1, 3, members)), crate::testing::tenant());
+            let owners = |labels| view.owners(skald_ring::stream_token(&tenant, labels, crate::push::parts(&whole)));
+            let copies: Vec<_> = streams.iter().flat_map(owners).collect();
+            for id in view.members.iter().map(|member| member.id.as_str()) {
+                let held = copies.iter().filter(|owner| owner.id == id).count();
+                let limit = Division::Ingester(id.into(), view.clone()).of(&tenant, &whole).max_global_streams_per_user;
+                assert!(held == 0 || (held..=held + held / 4 + 100).contains(&limit), "{id} of {count} holds {held} and may hold {limit}");
+            }
+        }
     }
 
     #[test]
@@ -109,7 +115,7 @@ mod tests {
         }
         let distributors = Arc::new(Mutex::new(2));
         let now = distributors.clone();
-        let divide = move || Division { distributors: *now.lock(), ingesters: 3, copies: 3 };
+        let divide = move || Division::Distributors(*now.lock());
         let limits = DividedLimits::new(Arc::new(Fixed(whole.clone())), divide);
         let first = limits.limits(&tenant);
         assert!(Arc::ptr_eq(&first, &limits.limits(&tenant)));

@@ -47,9 +47,14 @@ use xxhash_rust::xxh3::Xxh3Default;
 /// A stream's position on the ring. A tenant's streams share a token if their fingerprints are equal modulo `parts`, so with one part they
 /// all do.
 pub fn stream_token(tenant: &TenantId, labels: &Labels, parts: u64) -> u32 {
+    part_token(tenant, labels.fingerprint().0 % parts.max(1))
+}
+
+/// The position of one of the parts that a tenant's streams are divided into.
+pub fn part_token(tenant: &TenantId, part: u64) -> u32 {
     let mut hasher = Xxh3Default::new();
     hasher.update(tenant.as_str().as_bytes());
-    hasher.update(&(labels.fingerprint().0 % parts.max(1)).to_le_bytes());
+    hasher.update(&part.to_le_bytes());
     (hasher.digest() >> 32) as u32
 }
 

@@ -76,6 +76,9 @@ pub enum RingError {
     /// The replication factor is out of range.
     #[error("a ring keeps between 1 and {MAX_COPIES} copies, not {0}")]
     Copies(usize),
+    /// Pushes would need more zones than there are, or all of them.
+    #[error("{copies} copies need ingesters in {copies} zones, and there are {zones}: add ingesters first")]
+    Zones { copies: usize, zones: usize },
 }
 
 impl RingError {
@@ -84,7 +87,7 @@ impl RingError {
             Self::Records(error) => error.kind(),
             Self::Unreadable(_) => ErrorKind::Corrupt,
             Self::Behind { .. } | Self::Contested => ErrorKind::Unavailable,
-            Self::NoMember(_) | Self::Alive(_) | Self::Copies(_) => ErrorKind::InvalidInput,
+            Self::NoMember(_) | Self::Alive(_) | Self::Copies(_) | Self::Zones { .. } => ErrorKind::InvalidInput,
         }
     }
 }
@@ -213,12 +216,12 @@ impl Ring {
     /// Sets the replication factor for new entries.
     ///
     /// # Errors
-    /// When `copies` is out of range, or etcd does not have the ring.
+    /// When `copies` is out of range or raised above the number of zones, or etcd does not have the ring.
     pub async fn set_copies(&self, copies: usize) -> Result<(), RingError> {
         if !(1..=MAX_COPIES).contains(&copies) {
             return Err(RingError::Copies(copies));
         }
-        self.change(|known| Ok(rules::set_copies(known, copies))).await
+        self.change(|known| rules::set_copies(known, copies)).await
     }
 
     /// Whether this process may accept a push routed to `disks` by view `number`. If not, the sender must reread the ring.

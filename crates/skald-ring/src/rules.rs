@@ -88,9 +88,14 @@ pub(crate) fn forget(known: &Known, id: &str) -> Result<Option<View>, RingError>
 }
 
 /// Until all earlier entries are in the object store, a query result must be complete under both the old and the new replication factor.
-pub(crate) fn set_copies(known: &Known, copies: usize) -> Option<View> {
-    let current = known.view.as_deref().filter(|view| view.copies != copies)?;
-    Some(current.followed_by(copies, current.members.clone()))
+pub(crate) fn set_copies(known: &Known, copies: usize) -> Result<Option<View>, RingError> {
+    let Some(current) = known.view.as_deref().filter(|view| view.copies != copies) else { return Ok(None) };
+    let active = current.members.iter().filter(|member| member.state == MemberState::Active);
+    let zones = active.map(Member::zone).collect::<BTreeSet<_>>().len();
+    if copies > current.copies.max(zones) {
+        return Err(RingError::Zones { copies, zones });
+    }
+    Ok(Some(current.followed_by(copies, current.members.clone())))
 }
 
 /// Marks members as lost. Those that never took a push have nothing to lose and are just removed.

@@ -18,7 +18,8 @@ pub async fn distribute(runtime: Runtime, records: Arc<dyn Records>) -> Result<(
     let whole = runtime.tenant_limits()?;
     let replicas = joined.replicas(&runtime, whole.clone())?;
     let nobody = skald_model::DiskId(0);
-    let site = Site { config, limits: joined.divided(whole), seams, metrics: runtime.metrics().clone(), disk: nobody, known_as: nobody };
+    let site =
+        Site { config, limits: joined.divided(whole, None), seams, metrics: runtime.metrics().clone(), disk: nobody, known_as: nobody };
     let distributor = site.distributor(Arc::new(replicas), runtime.push_pool()?);
     let alive = joined.ring.announce_distributor(&instance_id(&runtime)?, &instance_address(&runtime, gate.serving().http)?);
     runtime.on_stop("place among the distributors", alive.end());

@@ -20,7 +20,7 @@ use crate::{Failure, Site};
 use skald_config::{S3Url, StoreUrl, TenantLimits};
 use skald_model::seam::Spawner;
 use skald_replicas::{DividedLimits, Division, Replicas};
-use skald_ring::{MemberState, Records, Ring, View};
+use skald_ring::{Records, Ring, View};
 use skald_rpc::{CallSettings, Ingester, IngesterClient, ViewNumbers};
 use skald_runtime::{Part, Runtime, host_name};
 use std::net::SocketAddr;
@@ -77,13 +77,12 @@ impl Joined {
         }))
     }
 
-    /// This process's share of the limits.
-    fn divided(&self, whole: Arc<dyn TenantLimits>) -> Arc<dyn TenantLimits> {
+    /// The share of the limits of the ingester with this id, or else of a distributor.
+    fn divided(&self, whole: Arc<dyn TenantLimits>, ingester: Option<Arc<str>>) -> Arc<dyn TenantLimits> {
         let ring = self.ring.clone();
-        let divide = move || {
-            let view = ring.view();
-            let ingesters = view.members.iter().filter(|member| member.state == MemberState::Active).count();
-            Division { distributors: ring.distributors(), ingesters: ingesters.max(1), copies: view.copies }
+        let divide = move || match &ingester {
+            Some(id) => Division::Ingester(id.clone(), ring.view()),
+            None => Division::Distributors(ring.distributors()),
         };
         Arc::new(DividedLimits::new(whole, divide))
     }

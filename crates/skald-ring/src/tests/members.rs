@@ -117,6 +117,7 @@ fn after_a_change_of_copies_or_zones_answers_are_complete_by_both_until_all_is_s
         assert!(is_complete_without(after) && !is_complete_without(after + 1), "{copies} copies, once all is stored");
     }
     assert!(matches!(cluster.wait_for(ring.set_copies(0)), Err(RingError::Copies(0))));
+    assert!(matches!(cluster.wait_for(ring.set_copies(6)), Err(RingError::Zones { copies: 6, zones: 5 })));
 
     cluster.kill("b");
     cluster.start_in("b", "zone-a").serve();
