@@ -329,7 +329,7 @@ settings! {
     pub struct RuntimeConfig {
         /// YAML file with `overrides: {tenant: {limit: value}}`. A relative path is relative to the configuration file.
         pub file: Option<PathBuf>,
-        /// How often the file is checked for changes.
+        /// How often the file is checked for changes. If it is wrong or has become empty, the last good limits stay.
         pub period: Duration,
     }
 }

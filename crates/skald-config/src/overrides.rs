@@ -62,7 +62,7 @@ impl Overrides {
             if last.bytes.as_ref() == Some(&bytes) {
                 return Ok(false);
             }
-            let tenants = parse(&path.display().to_string(), &bytes, &self.defaults)?;
+            let tenants = parse(&path.display().to_string(), &bytes, &self.defaults, self.tenant_count() > 0)?;
             self.tenants.store(Arc::new(tenants));
             last.bytes = Some(bytes);
             Ok(true)
@@ -127,12 +127,16 @@ impl TenantLimits for Overrides {
     }
 }
 
-fn parse(name: &str, bytes: &[u8], defaults: &Limits) -> Result<HashMap<TenantId, Arc<Limits>>, ConfigError> {
+fn parse(name: &str, bytes: &[u8], defaults: &Limits, has_tenants: bool) -> Result<HashMap<TenantId, Arc<Limits>>, ConfigError> {
     let file = YamlFile::parse(name, bytes)?;
     let (mut found, mut tenants) = (Vec::new(), HashMap::new());
     let mut refuse = |path: &[String], of_key: bool, message: String| {
         found.push(Problem { origin: file.origin(path, of_key), key: path.join("."), message });
     };
+    // A file that is being written is empty for a moment. Taking it could shorten a tenant's retention.
+    if has_tenants && file.dict.is_empty() {
+        refuse(&["overrides".to_owned()], true, "the file is empty; write `overrides: {}` to remove all".to_owned());
+    }
     for (key, value) in &file.dict {
         let path = [key.clone()];
         match (key.as_str(), value) {

@@ -40,7 +40,13 @@ pub(crate) async fn open(runtime: &Runtime, site: &Site, part: &Part) -> Result<
             keep_fresh(runtime, &objects.catalog);
             objects
         }
-        Some(StoreUrl::File(_)) | None => site.local_objects().await?,
+        Some(StoreUrl::File(_)) | None => {
+            let cache = site.config.cache_dir();
+            if site.seams.disk.list(&cache).is_ok() {
+                warn!(cache = %cache.display(), "this directory was used with a bucket, and now is not: check storage.url, or remove the cache");
+            }
+            site.local_objects().await?
+        }
     };
     part.ready();
     Ok(objects)

@@ -7,6 +7,7 @@ use prometheus_client::registry::Registry;
 #[derive(Clone)]
 pub struct Metrics {
     pub(crate) groups: Gauge,
+    pub(crate) broken_files: Gauge,
     pub(crate) evaluations: Counter,
     pub(crate) evaluation_failures: Counter,
     pub(crate) missed: Counter,
@@ -24,6 +25,7 @@ impl Metrics {
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Metrics {
             groups: Gauge::default(),
+            broken_files: Gauge::default(),
             evaluations: Counter::default(),
             evaluation_failures: Counter::default(),
             missed: Counter::default(),
@@ -38,6 +40,7 @@ impl Metrics {
         };
         let registry = registry.sub_registry_with_prefix("ruler");
         registry.register("groups", "Groups of rules that are evaluated", metrics.groups.clone());
+        registry.register("broken_files", "Rule files that cannot be read or are wrong", metrics.broken_files.clone());
         registry.register("evaluations", "Evaluations of rules", metrics.evaluations.clone());
         registry.register(
             "evaluation_failures",

@@ -2,6 +2,7 @@
 
 use crate::{Group, check};
 use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
 use serde::{Deserialize, Serialize};
 use skald_config::{RulerConfig, decode_text};
 use skald_model::seam::{Disk, Seams, Stopped, run_blocking};
@@ -81,13 +82,14 @@ pub(crate) struct Registry {
     known: Mutex<HashMap<TenantId, (u64, Vec<Placed>)>>,
     /// Each file's tenant, and its groups as of the last successful read.
     files: Mutex<BTreeMap<PathBuf, (TenantId, Vec<Group>)>>,
+    broken_files: Gauge,
 }
 
 impl Registry {
-    pub(crate) fn new(store: Arc<dyn ObjectStore>, seams: Seams, config: &RulerConfig) -> Self {
+    pub(crate) fn new(store: Arc<dyn ObjectStore>, seams: Seams, config: &RulerConfig, broken_files: Gauge) -> Self {
         let local = config.storage.local_directory();
         let (directory, is_files_only) = (local.or(config.directory.as_ref()).cloned(), local.is_some());
-        Registry { store, seams, directory, is_files_only, known: Mutex::default(), files: Mutex::default() }
+        Registry { store, seams, directory, is_files_only, known: Mutex::default(), files: Mutex::default(), broken_files }
     }
 
     /// Rejects an API operation that needs the store if rules come only from files.
@@ -194,10 +196,12 @@ impl Registry {
     fn take_files(&self, found: Vec<(TenantId, PathBuf, Result<Vec<Group>, String>)>) {
         let mut files = self.files.lock();
         files.retain(|path, _| found.iter().any(|(_, known, _)| known == path));
+        self.broken_files.set(found.iter().filter(|(_, _, checked)| checked.is_err()).count() as i64);
         for (tenant, path, checked) in found {
             match checked {
                 Ok(groups) => drop(files.insert(path, (tenant, groups))),
-                Err(why) => warn!(why, "a rule file is wrong, keeping its previous rules"),
+                Err(why) if files.contains_key(&path) => warn!(why, "a rule file is wrong, keeping its previous rules"),
+                Err(why) => warn!(why, "a rule file is wrong, none of its rules run"),
             }
         }
     }

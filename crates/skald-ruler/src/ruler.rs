@@ -103,7 +103,7 @@ impl Ruler {
             batching: Batching::new(querier.clone(), seams.clone()),
             notifier: Notifier::new(sending.clone())?,
             recorder: Recorder::open(sending, data_dir, disk_id)?,
-            registry: Registry::new(store.clone(), seams.clone(), &config),
+            registry: Registry::new(store.clone(), seams.clone(), &config, metrics.broken_files.clone()),
             saved: SavedStates::new(store),
             changed: Notify::new(),
             running: Mutex::default(),

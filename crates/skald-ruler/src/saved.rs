@@ -44,7 +44,9 @@ impl SavedRule {
 pub(crate) fn carry_over(rules: &[Rule], mut earlier: Vec<(Rule, RuleState)>) -> Vec<RuleState> {
     let mut take = |rule: &Rule, any_labels: bool| {
         let is_same = |old: &Rule| old.name() == rule.name() && old.expr == rule.expr && (any_labels || old.labels == rule.labels);
-        earlier.iter().position(|(old, _)| is_same(old)).map(|at| earlier.remove(at).1)
+        let state = earlier.iter().position(|(old, _)| is_same(old)).map(|at| earlier.remove(at).1);
+        // An alerting rule may have become a recording rule, which would never end its alerts.
+        state.filter(|state| rule.is_alert() || state.alerts.iter().next().is_none())
     };
     let exact: Vec<_> = rules.iter().map(|rule| take(rule, false)).collect();
     rules.iter().zip(exact).map(|(rule, state)| state.or_else(|| take(rule, true)).unwrap_or_default()).collect()
@@ -101,5 +103,20 @@ impl SavedStates {
             *listed = (number, self.store.list(FOLDER).await?.into_iter().map(|meta| (meta.name, meta.size)).collect());
         }
         Ok(listed.1.get(name).copied())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::alert::{Found, Patience};
+
+    #[test]
+    fn a_recording_rule_inherits_no_alerts() {
+        let (alert, record) = (Rule { alert: "x".to_owned(), ..Rule::default() }, Rule { record: "x".to_owned(), ..Rule::default() });
+        let (mut state, found) = (RuleState::default(), Found { labels: Texts::new(), annotations: Texts::new(), value: 1.0 });
+        state.alerts.update(vec![found], Patience { lasts: alert.lasts, keep_firing_for: alert.lasts }, Timestamp(1));
+        let inherited = |rule: &Rule| carry_over(std::slice::from_ref(rule), vec![(alert.clone(), state.clone())])[0].alerts.iter().count();
+        assert_eq!((inherited(&alert), inherited(&record)), (1, 0));
     }
 }

@@ -165,6 +165,12 @@ fn a_dead_client_does_not_hold_up_another_and_gets_everything_later() {
     writer.write(500);
     arrives(&live, "files", &writer.written);
     assert!(!agent.positions().contains("app.log: \"") || agent.positions().contains("app.log: \"0\""), "{}", agent.positions());
+    // A configuration without the dead client, which fails only when its source starts.
+    let taken = live.address().trim_start_matches("http://");
+    agent.configure(&format!("{}scrape_configs: [{{job_name: s, syslog: {{listen_address: '{taken}'}}}}]\n", client(&live)));
+    agent.signal("-HUP");
+    until("the failure is counted", || (agent.metric("promtail_config_reload_fail_total", "") == 1.0).then_some(()));
+    assert!(agent.log().contains("going back to the old one"), "{}", agent.log());
     dead.restart();
     arrives(&dead, "files", &writer.written);
     let bytes = format!("app.log: \"{}\"", writer.path.metadata().unwrap().len());

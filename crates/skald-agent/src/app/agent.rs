@@ -212,11 +212,11 @@ impl Agent {
     async fn switch(&self, running: &mut Running, prepared: Prepared) -> Result<Files, AgentError> {
         let Prepared { loaded, plan, clients } = prepared;
         stop_sources(&std::mem::take(&mut running.sources)).await;
-        if let Some(delivery) = running.delivery.take() {
-            delivery.stop().await;
+        let mut clients = Some(clients);
+        // The spool must know its clients before the first entry.
+        if let Some(clients) = clients.take_if(|_| running.delivery.is_none()) {
+            self.switch_clients(running, &loaded.config, clients).await;
         }
-        self.limited.set_rate(rate(&loaded.config));
-        running.delivery = self.start_delivery(&loaded.config, clients);
         let cursors = self.cursors.known();
         let mut files = Vec::new();
         for job in &plan.jobs {
@@ -231,10 +231,22 @@ impl Agent {
                 }
             }
         }
+        // Last, because it cannot be undone: the spool forgets what a removed client had not got yet.
+        if let Some(clients) = clients {
+            self.switch_clients(running, &loaded.config, clients).await;
+        }
         *self.shown.lock() = Shown { loaded, sources: running.sources.clone() };
         let (jobs, synced): (Vec<_>, Vec<_>) = files.into_iter().unzip();
         let found = async { drop(join_all(synced.into_iter().map(Synced::told)).await) }.boxed();
         Ok(Files { jobs, found })
+    }
+
+    async fn switch_clients(&self, running: &mut Running, config: &Config, clients: Vec<Client>) {
+        if let Some(delivery) = running.delivery.take() {
+            delivery.stop().await;
+        }
+        self.limited.set_rate(rate(config));
+        running.delivery = self.start_delivery(config, clients);
     }
 
     /// The clients of a configuration, ready to be started.

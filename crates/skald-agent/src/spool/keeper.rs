@@ -8,6 +8,7 @@ use futures::future::select;
 use skald_model::seam::run_blocking;
 use skald_runtime::chain;
 use skald_wal::WalError;
+use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +19,7 @@ use tracing::{error, warn};
 pub(crate) enum Need {
     /// A regular sync.
     Sync,
-    /// The next group does not fit. Delivered chunks are deleted even if their positions cannot be saved.
+    /// The next group or the positions do not fit. Delivered chunks are deleted even if their positions cannot be saved.
     Room,
 }
 
@@ -46,7 +47,10 @@ impl Shared {
         if let Err(error) = self.fold_from_log(&mut keeper.reader) {
             warn!(error = chain(&error), "spool cannot be read to move positions");
         }
-        let saved = match self.save(&mut keeper) {
+        let saved = self.save(&mut keeper);
+        let is_full = matches!(&saved, Err(PositionsError::Io { source, .. }) if matches!(source.kind(), StorageFull | QuotaExceeded));
+        let need = if is_full { Need::Room } else { need };
+        let saved = match saved {
             // Deleting without saved positions risks duplicates after a crash, but without room nothing would be sent at all.
             Err(_) if need == Need::Room => {
                 self.remove_done(None, need);

@@ -98,6 +98,17 @@ fn a_file_that_is_wrong_leaves_the_last_good_limits() {
     assert_eq!(overrides.tenant_count(), 1);
 }
 
+#[test]
+fn only_an_empty_list_removes_all_tenants_and_not_an_empty_file() {
+    let (disk, overrides) = loaded("");
+    let overrides = overrides.expect("there are no tenants to lose");
+    for (text, is_taken, tenants) in [(GOOD, true, 3), ("", false, 3), ("# header\n", false, 3), ("overrides: {}", true, 0), ("", true, 0)]
+    {
+        disk.set(FILE, text);
+        assert_eq!((overrides.reload().is_ok(), overrides.tenant_count()), (is_taken, tenants), "{text}");
+    }
+}
+
 /// A clock that stands still until it is told, and a spawner that keeps its one task for the test to poll.
 #[derive(Default)]
 struct ByHand {

@@ -63,7 +63,7 @@ fn files_are_read_again_and_a_wrong_one_changes_nothing() {
     use skald_model::seam::Disk;
     world.sim.disk.create_dir_all(Path::new("/rules/t/..data")).expect("as Kubernetes mounts it");
     write(&format!("groups: [{GROUP}]"));
-    let ruler = world.start();
+    let (ruler, broken) = (world.start(), || world.metrics.broken_files.get());
     let groups = || {
         world.pass(2 * MINUTE);
         let answer: Value = serde_json::from_str(&world.call(&ruler, "GET", "/prometheus/api/v1/rules?file=web.yaml", "").1).expect("JSON");
@@ -73,9 +73,9 @@ fn files_are_read_again_and_a_wrong_one_changes_nothing() {
     };
     assert_eq!(groups(), ["errors"]);
     write("groups: [{name: other, rulez: []}]");
-    assert_eq!(groups(), ["errors"]);
+    assert_eq!((groups(), broken()), (vec!["errors".to_owned()], 1));
     write("groups: [{name: other, rules: [{alert: a, expr: '1'}]}]");
-    assert_eq!(groups(), ["other"]);
+    assert_eq!((groups(), broken()), (vec!["other".to_owned()], 0));
     world.sim.disk.remove_file(file).expect("it is there");
     assert_eq!(groups(), Vec::<String>::new());
 }

@@ -116,6 +116,7 @@ struct World {
     others: Arc<Others>,
     config: Config,
     limits: Arc<Overrides>,
+    metrics: Metrics,
     tick_zero: Timestamp,
 }
 
@@ -135,7 +136,15 @@ impl World {
         let tick_zero = Schedule::of(&TenantId::parse("t").unwrap(), &Compiled::new(group, &config.ruler)).next(sim.clock.now());
         sim.clock.advance(passed(sim.clock.now().0, tick_zero) + SECOND);
         let others = Arc::new(Others { clock: sim.clock.clone(), state: Mutex::default() });
-        Ok(World { sim, store: Arc::new(MemoryStore::new()), others, config, limits, tick_zero })
+        Ok(World {
+            sim,
+            store: Arc::new(MemoryStore::new()),
+            others,
+            config,
+            limits,
+            metrics: Metrics::register(&mut Default::default()),
+            tick_zero,
+        })
     }
 
     fn parts(&self) -> Parts {
@@ -146,7 +155,7 @@ impl World {
             store: self.store.clone(),
             querier: self.others.clone(),
             share: Arc::new(All),
-            metrics: Metrics::register(&mut Default::default()),
+            metrics: self.metrics.clone(),
             data_dir: "/data".into(),
             disk_id: DiskId(1),
         }

@@ -144,6 +144,22 @@ fn a_disk_that_the_spool_itself_has_filled_is_freed_by_what_was_delivered() {
 }
 
 #[test]
+fn a_full_disk_is_freed_also_when_nothing_more_is_to_be_spooled() {
+    let world = world(8);
+    let mut node = Node::open(&world, &Setup { max_size: 16_000, ..USUAL }).unwrap();
+    for _ in 0..30 {
+        node.offer(1, 20).unwrap();
+        node.cut();
+    }
+    world.disk.set_free(0);
+    node.receive_all(0);
+    node.ack_all(0);
+    node.advance(SYNC);
+    let yaml = world.disk.read(Path::new(POSITIONS)).unwrap_or_default();
+    assert_eq!(String::from_utf8(yaml).unwrap(), "positions:\n  /var/log/1.log: \"600\"\n");
+}
+
+#[test]
 fn a_spool_whose_positions_cannot_be_written_goes_on() {
     let world = world(7);
     let mut node = Node::open(&world, &Setup { max_size: 3_000, ..USUAL }).unwrap();

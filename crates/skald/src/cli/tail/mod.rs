@@ -263,7 +263,8 @@ impl Tail<'_, '_> {
         let streams = if streams.is_null() { Value::Array(Vec::new()) } else { streams };
         let mut entries = answer::read_streams(streams)?;
         self.note_gap(&entries);
-        entries.retain(|entry| self.resume.is_new(entry));
+        let now = self.clock.now();
+        entries.retain(|entry| self.resume.is_new(entry, now));
         self.printer.follow(&entries, self.console)?;
         if let Some(dropped) = dropped_entries.filter(|dropped| !dropped.is_empty()) {
             self.console.notice(&dropped_text(&dropped));

@@ -2,21 +2,27 @@
 
 use crate::cli::answer::Entry;
 use skald_model::{Labels, Timestamp};
-use std::collections::HashSet;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
-/// The newest timestamp seen and its entries. A new connection starts there and receives them again.
+/// Maximum remembered entries from the future. If there are more, it is probably our clock that is wrong.
+const AHEAD_MAX: usize = 10_000;
+
+/// The newest timestamp seen and the entries from there on. A new connection starts there and receives them again.
 pub struct Resume {
+    /// Not in the future: one host with a fast clock must not make us skip the entries of the others.
     newest: Timestamp,
-    /// Entries of that time.
-    at_newest: HashSet<(Labels, String)>,
-    /// Entries that were seen before the present connection, and their time.
-    before: (Timestamp, HashSet<(Labels, String)>),
+    seen: BTreeSet<Identity>,
+    /// Those of `seen` that came before the present connection.
+    before: BTreeSet<Identity>,
 }
+
+type Identity = (Timestamp, Labels, String);
 
 impl Resume {
     /// The first connection starts at `start`.
     pub fn new(start: Timestamp) -> Self {
-        Resume { newest: start, at_newest: HashSet::new(), before: (start, HashSet::new()) }
+        Resume { newest: start, seen: BTreeSet::new(), before: BTreeSet::new() }
     }
 
     /// Where the next connection begins.
@@ -26,21 +32,22 @@ impl Resume {
 
     /// Call this when a connection starts.
     pub fn begin(&mut self) {
-        self.before = (self.newest, self.at_newest.clone());
+        self.before.clone_from(&self.seen);
     }
 
     /// Records a received entry. Returns false if an earlier connection already delivered it.
-    pub fn is_new(&mut self, entry: &Entry) -> bool {
-        let identity = || (entry.labels.clone(), entry.line.clone());
-        if entry.at == self.before.0 && self.before.1.contains(&identity()) {
+    pub fn is_new(&mut self, entry: &Entry, now: Timestamp) -> bool {
+        let identity = (entry.at, entry.labels.clone(), entry.line.clone());
+        if self.before.contains(&identity) {
             return false;
         }
-        if entry.at > self.newest {
-            self.newest = entry.at;
-            self.at_newest.clear();
+        self.seen.insert(identity);
+        let until = if self.seen.len() > AHEAD_MAX { now.max(entry.at.plus(Duration::from_nanos(1))) } else { now };
+        if let Some((at, ..)) = self.seen.range(..(until, Labels::empty(), String::new())).next_back() {
+            self.newest = self.newest.max(*at);
         }
-        if entry.at == self.newest {
-            self.at_newest.insert(identity());
+        while self.seen.first().is_some_and(|(at, ..)| *at < self.newest) {
+            self.seen.pop_first();
         }
         true
     }
@@ -55,7 +62,7 @@ mod tests {
     }
 
     fn come(resume: &mut Resume, entries: &[(i64, &str)]) -> Vec<bool> {
-        entries.iter().map(|(at, line)| resume.is_new(&entry(*at, line))).collect()
+        entries.iter().map(|(at, line)| resume.is_new(&entry(*at, line), Timestamp(100))).collect()
     }
 
     #[test]
@@ -67,6 +74,17 @@ mod tests {
         resume.begin();
         assert_eq!(come(&mut resume, &[(7, "b"), (7, "c"), (7, "d"), (8, "b"), (6, "later still")]), [false, false, true, true, true]);
         assert_eq!(resume.start(), Timestamp(8));
+    }
+
+    #[test]
+    fn an_entry_from_the_future_hides_no_others_and_comes_once() {
+        let mut resume = Resume::new(Timestamp(1));
+        come(&mut resume, &[(5, "a"), (160, "ahead"), (6, "b")]);
+        assert_eq!(resume.start(), Timestamp(6));
+        resume.begin();
+        assert_eq!(come(&mut resume, &[(6, "b"), (7, "in the gap"), (160, "ahead")]), [false, true, false]);
+        assert!(resume.is_new(&entry(260, "ahead too"), Timestamp(200)));
+        assert_eq!(resume.start(), Timestamp(160));
     }
 
     #[test]
