@@ -73,7 +73,7 @@ fn the_cache_is_bounded_and_large_states_stay_out() {
     let objects = block_on(catalog.objects(&owner(), TimeRange::ALL));
     shelf.keep(&objects[0], state(&leaf, 1000));
     assert_eq!((shelf.kept().stored, cache.entries.len()), (0, 0));
-    let small = state(&leaf, 20);
+    let small = state(&leaf, 60);
     for object in &objects {
         shelf.keep(object, small.clone());
         assert!(cache.entries.weight() <= 64 << 10);
