@@ -197,6 +197,11 @@ impl Packer {
         Ok((self.scratch.len() < raw.len() - raw.len() / 16).then_some(&self.scratch))
     }
 
+    /// Sets the length of the shortest repeat that is used. 0 leaves it to the level.
+    pub(crate) fn set_shortest_match(&mut self, bytes: u32) {
+        self.compressor.set_parameter(CParameter::MinMatch(bytes)).expect("zstd takes 0, and 3 to 7");
+    }
+
     /// Appends `raw`, compressed if that is worthwhile.
     pub(crate) fn append(&mut self, out: &mut Vec<u8>, raw: &[u8], part: Part, what: &'static str) -> Result<Extent, EncodeError> {
         if raw.len() > PART_RAW_MAX {
@@ -228,8 +233,16 @@ impl Unpacker {
     /// Exactly `raw_len` bytes, or `None` when `stored` does not decompress to that many.
     pub(crate) fn decompress(&mut self, stored: &[u8], raw_len: usize) -> Option<Vec<u8>> {
         let mut raw = Vec::with_capacity(raw_len);
-        self.decompressor.get_or_insert_default().decompress_to_buffer(stored, &mut raw).ok()?;
-        (raw.len() == raw_len).then_some(raw)
+        self.decompress_onto(&mut raw, stored, raw_len).map(|()| raw)
+    }
+
+    /// Like `decompress`, but appends to `out`.
+    pub(crate) fn decompress_onto(&mut self, out: &mut Vec<u8>, stored: &[u8], raw_len: usize) -> Option<()> {
+        out.reserve(raw_len);
+        let start = out.len() as u64;
+        let mut end = std::io::Cursor::new(out);
+        end.set_position(start);
+        (self.decompressor.get_or_insert_default().decompress_to_buffer(stored, &mut end).ok()? == raw_len).then_some(())
     }
 
     /// The first `len` bytes, or `None` when `stored` does not decompress to as many.

@@ -11,6 +11,8 @@ use std::cmp::Reverse;
 
 /// Larger field dictionaries are stored as separate pieces, so that readers of other fields need not decompress them.
 const FIELD_TEXT_IN_HEAD_MAX: usize = 1024;
+/// In free text, shorter repeats save nothing and slow decompression down.
+const FIELD_TEXT_MATCH_MIN: u32 = 6;
 /// Minimum number of values for a separate column: for text tokens, and for fields, which queries select by name.
 const TOKENS_MIN: usize = 128;
 const FIELDS_MIN: usize = 16;
@@ -118,7 +120,9 @@ fn put_columns(out: &mut PieceWriter<'_>, shapes: &[Shape<'_>], columns: &[Vec<&
         (words <= WORDS_MAX).then(|| put_varint(&mut out.head, words as u64))?;
         if is_field && text.len() > FIELD_TEXT_IN_HEAD_MAX {
             put_bytes(&mut out.head, &[]);
+            out.packer.set_shortest_match(FIELD_TEXT_MATCH_MIN);
             out.put(&text);
+            out.packer.set_shortest_match(0);
         } else {
             put_bytes(&mut out.head, &text);
         }

@@ -80,7 +80,7 @@ impl<'a> ColumnarFrame<'a> {
             Words::Stored(piece) => piece,
         };
         let start = self.texts.len();
-        self.texts.extend_from_slice(&piece.open(&self.extent, self.unpacker)?);
+        piece.open_onto(&mut self.texts, &self.extent, self.unpacker)?;
         let text = Span::of(start..self.texts.len());
         self.columns[column].text = Words::Open(text);
         Ok(text)

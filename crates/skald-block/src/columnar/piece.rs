@@ -77,4 +77,13 @@ impl<'a> Piece<'a> {
         }
         unpacker.decompress(self.stored, self.raw_len).map(Cow::Owned).ok_or_else(|| frame.malformed("a column does not decompress"))
     }
+
+    /// Like `open`, but appends to `out`.
+    pub(super) fn open_onto(self, out: &mut Vec<u8>, frame: &Extent, unpacker: &mut Unpacker) -> Result<(), FormatError> {
+        if self.stored.len() == self.raw_len {
+            out.extend_from_slice(self.stored);
+            return Ok(());
+        }
+        unpacker.decompress_onto(out, self.stored, self.raw_len).ok_or_else(|| frame.malformed("a column does not decompress"))
+    }
 }

@@ -6,8 +6,10 @@ use super::shape::{Shapes, Span};
 use super::{COLUMNS_MAX, ColumnarFrame, MARKER_MIN, pattern};
 use crate::FormatError;
 
-/// Text is copied in chunks of this size, which avoids a call. Buffers have this much padding at the end.
+/// A text is copied as this many bytes, or else as `PADDING` bytes, which avoids a call.
 const COPY: usize = 32;
+/// Spare bytes at the end of the buffers.
+const PADDING: usize = 96;
 
 /// Concatenated lines.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -51,7 +53,7 @@ impl ColumnarFrame<'_> {
         let picks = self.picks(view, rows);
         let len = |(picks, column): (&Picks, usize)| if let Picks::Some(places) = picks { places.len() } else { self.columns[column].len };
         values.reserve(picks.iter().zip(0..).map(len).sum());
-        self.texts.reserve(8 * values.capacity());
+        self.texts.reserve(16 * values.capacity());
         for (column, picks) in picks.iter().enumerate() {
             next[column] = values.len() as u32;
             if !matches!(picks, Picks::Some(places) if places.is_empty()) {
@@ -64,12 +66,9 @@ impl ColumnarFrame<'_> {
             |(shape, rows): (usize, u32)| u64::from(rows) * (u64::from(view.list[shape].text.len) - view.slots_of(shape).len() as u64);
         room.take(counts(&shapes, view.list.len()).into_iter().enumerate().map(static_bytes).sum())
             .ok_or_else(|| self.extent.malformed(TOO_LONG))?;
-        self.texts.extend_from_slice(&[0; COPY]);
+        self.texts.extend_from_slice(&[0; PADDING]);
         let len = self.extent.raw_len as usize - room.0 as usize;
-        let mut bytes = vec![0; len + COPY];
-        let ends = assemble(&self.texts, view, &shapes, &values, next, &mut bytes);
-        bytes.truncate(len);
-        Ok(Text { bytes, ends })
+        Ok(assemble(&self.texts, view, &shapes, &values, next, len))
     }
 
     /// The values needed from each column.
@@ -198,36 +197,37 @@ fn repeat(out: &mut Vec<u8>, word: &[u8], times: usize) {
     }
 }
 
-/// Writes a line for each of `shapes` and returns the end offsets. `next` is the index of each column's first value in `values`.
+/// Writes a line for each of `shapes`, `len` bytes in all. `next` is the index of each column's first value in `values`.
 #[inline(never)]
-fn assemble(texts: &[u8], view: &Shapes, shapes: &[u16], values: &[Span], mut next: [u32; COLUMNS_MAX], out: &mut [u8]) -> Vec<u32> {
-    let (mut ends, mut at) = (vec![0; shapes.len()], 0);
+fn assemble(texts: &[u8], view: &Shapes, shapes: &[u16], values: &[Span], mut next: [u32; COLUMNS_MAX], len: usize) -> Text {
+    let (mut ends, mut bytes) = (vec![0; shapes.len()], Vec::with_capacity(len + PADDING));
     for (shape, end) in shapes.iter().map(|shape| usize::from(*shape)).zip(&mut ends) {
         for slot in view.slots_of(shape) {
             let next = &mut next[usize::from(slot.column)];
-            at = copy(texts, slot.before, out, at);
-            at = copy(texts, values[*next as usize], out, at);
+            copy(texts, slot.before, &mut bytes);
+            copy(texts, values[*next as usize], &mut bytes);
             *next += 1;
         }
-        at = copy(texts, view.list[shape].tail, out, at);
-        *end = at;
+        copy(texts, view.list[shape].tail, &mut bytes);
+        *end = bytes.len() as u32;
     }
-    ends
+    Text { bytes, ends }
 }
 
-/// Copies `text` to `at` and returns its end. May write a few bytes past the end.
+/// Appends `text`. Both buffers must be padded.
 #[inline(always)]
-fn copy(texts: &[u8], text: Span, out: &mut [u8], at: u32) -> u32 {
-    let (from, to) = (text.start as usize, at as usize);
-    out[to..to + COPY].copy_from_slice(&texts[from..from + COPY]);
-    if text.len as usize > COPY {
-        copy_long(texts, text, out, to);
+fn copy(texts: &[u8], text: Span, out: &mut Vec<u8>) {
+    let (from, len, at) = (text.start as usize, text.len as usize, out.len());
+    let mut append = |len| {
+        let bytes = &texts[from..from + len];
+        // This tells the compiler that `out` never moves, so it stays in registers.
+        assert!(out.capacity() - out.len() >= len, "the lines were measured");
+        out.extend_from_slice(bytes);
+    };
+    match len {
+        ..=COPY => append(COPY),
+        _ if len <= PADDING => append(PADDING),
+        _ => append(len),
     }
-    at + text.len
-}
-
-#[cold]
-#[inline(never)]
-fn copy_long(texts: &[u8], text: Span, out: &mut [u8], to: usize) {
-    out[to..to + text.len as usize].copy_from_slice(&texts[text.range()]);
+    out.truncate(at + len);
 }

@@ -71,10 +71,10 @@ impl SeriesKey {
 
     /// Compares two keys by the labels they encode.
     #[inline]
-    pub(crate) fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
-        match (head(a), head(b)) {
+    pub(crate) fn compare(&self, a: &SortKey<'_>, b: &SortKey<'_>) -> Ordering {
+        match (a.head, b.head) {
             (Some(one), Some(two)) if one != two => one.cmp(&two),
-            _ => self.compare_parts(a, b),
+            _ => self.compare_parts(a.key, b.key),
         }
     }
 
@@ -148,11 +148,19 @@ fn take_part<'a>(key: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     Some(Some(value))
 }
 
-/// The first 16 bytes of a key's first part, if it has so many and they are ASCII.
-#[inline]
-fn head(mut key: &[u8]) -> Option<u128> {
-    let head = u128::from_be_bytes(*take_part(&mut key)??.first_chunk()?);
-    (head & u128::from_be_bytes([0x80; 16]) == 0).then_some(head)
+/// A key that is prepared for many comparisons.
+pub(crate) struct SortKey<'a> {
+    key: &'a [u8],
+    /// The first 16 bytes of its first part, if it has so many and they are ASCII.
+    head: Option<u128>,
+}
+
+impl<'a> SortKey<'a> {
+    #[inline]
+    pub(crate) fn of(key: &'a [u8]) -> Self {
+        let head = take_part(&mut &*key).flatten().and_then(<[u8]>::first_chunk).copied().map(u128::from_be_bytes);
+        SortKey { key, head: head.filter(|head| head & u128::from_be_bytes([0x80; 16]) == 0) }
+    }
 }
 
 /// Sorts and deduplicates names.
@@ -255,7 +263,7 @@ mod tests {
             prop_assert_eq!(key.labels(&bytes), want.clone());
             let mut other = Vec::new();
             key.write(&entry(others), &mut other);
-            prop_assert_eq!(key.compare(&bytes, &other), want.cmp(&key.labels(&other)));
+            prop_assert_eq!(key.compare(&SortKey::of(&bytes), &SortKey::of(&other)), want.cmp(&key.labels(&other)));
         }
     }
 }

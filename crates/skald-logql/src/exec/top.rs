@@ -1,5 +1,7 @@
 //! The largest or smallest values of a group.
 
+use std::cmp::Ordering;
+
 /// Keeps `k` values. Ties are broken arbitrarily, but users compare results. The outcome is defined by this binary heap, fed in label
 /// order, so its sifting is written out here instead of using a library.
 pub(super) struct Top {
@@ -66,16 +68,17 @@ impl Top {
 /// The largest `k` for which [`contenders`] prefilters values before sorting.
 const CONTENDERS_K_MAX: usize = 1000;
 
-/// The indices of the `count` values that can affect a [`Top`] fed in `order`. Feeding it only these, in the same order, gives the same result.
+/// The indices of the `count` values that can affect a [`Top`] fed in the `order` of their keys. Feeding it only these, in the same order, gives the same result.
 /// `None` means all.
 ///
 /// Once the heap is full, a value that does not beat the root changes nothing, and the root never gets weaker.
-pub(super) fn contenders(
+pub(super) fn contenders<K>(
     smallest: bool,
     k: usize,
     count: usize,
     value: impl Fn(usize) -> f64,
-    order: impl Fn(usize, usize) -> std::cmp::Ordering,
+    key: impl Fn(usize) -> K + Copy,
+    order: impl Fn(&K, &K) -> Ordering + Copy,
 ) -> Option<Vec<usize>> {
     if k > CONTENDERS_K_MAX || k >= count {
         return None;
@@ -83,7 +86,7 @@ pub(super) fn contenders(
     let (top, mut chosen, mut rest) = (Top::new(smallest, k), Vec::new(), (0..count).collect::<Vec<_>>());
     // Each round raises the bar to the weakest of the next `k`, as long as that rules out enough.
     while rest.len() > k {
-        let (before, first) = (rest.len(), first_in_order(&rest, k, &order));
+        let (before, first) = (rest.len(), first_in_order(&rest, k, key, order));
         let weakest = first.iter().map(|place| value(*place)).reduce(|a, b| if top.goes_before(b, a) { b } else { a });
         rest.retain(|place| weakest.is_some_and(|weakest| top.goes_before(weakest, value(*place))));
         chosen.extend(first);
@@ -97,15 +100,15 @@ pub(super) fn contenders(
     Some(chosen)
 }
 
-fn first_in_order(places: &[usize], k: usize, order: impl Fn(usize, usize) -> std::cmp::Ordering) -> Vec<usize> {
-    let mut first: Vec<usize> = Vec::with_capacity(k + 1);
-    for place in places.iter().copied() {
-        if first.len() < k || first.last().is_some_and(|last| order(*last, place).is_gt()) {
-            first.insert(first.partition_point(|known| order(*known, place).is_le()), place);
+fn first_in_order<K>(places: &[usize], k: usize, key: impl Fn(usize) -> K, order: impl Fn(&K, &K) -> Ordering) -> Vec<usize> {
+    let mut first: Vec<(K, usize)> = Vec::with_capacity(k + 1);
+    for (key, place) in places.iter().map(|place| (key(*place), *place)) {
+        if first.len() < k || first.last().is_some_and(|(last, _)| order(last, &key).is_gt()) {
+            first.insert(first.partition_point(|(known, _)| order(known, &key).is_le()), (key, place));
             first.truncate(k);
         }
     }
-    first
+    first.into_iter().map(|(_, place)| place).collect()
 }
 
 #[cfg(test)]
@@ -164,7 +167,7 @@ mod tests {
                 kept.sort_unstable();
                 kept
             };
-            let chosen = contenders(smallest, k, values.len(), |place| values[place], |a, b| rank(a).cmp(&rank(b)));
+            let chosen = contenders(smallest, k, values.len(), |place| values[place], rank, Ord::cmp);
             let chosen: Vec<usize> = order.iter().copied().filter(|place| chosen.as_ref().is_none_or(|chosen| chosen.contains(place))).collect();
             prop_assert_eq!(run(&chosen), run(&order));
         }

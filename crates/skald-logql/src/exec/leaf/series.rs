@@ -4,6 +4,7 @@ use super::LeafState;
 use crate::ast::VectorOp;
 use crate::exec::counts::Counts;
 use crate::exec::samples::Samples;
+use crate::exec::series_key::SortKey;
 use crate::exec::top::contenders;
 use crate::exec::{Account, EvalError, LabelSet};
 
@@ -58,8 +59,8 @@ impl LeafState {
     /// The sorted numbers of the series that can affect the top `k`. Known in advance only for counts in an instant query.
     fn contenders(&self, Top { smallest, k }: Top) -> Option<Vec<usize>> {
         let Counts::One(sums) = (if self.leaf.value.counts_bytes() { &self.bytes } else { &self.rows }) else { return None };
-        let key = |number| self.series.key(number);
-        contenders(smallest, k, sums.len(), |number| self.leaf.result(sums[number]), |a, b| self.leaf.key.compare(key(a), key(b)))
+        let key = |number| SortKey::of(self.series.key(number));
+        contenders(smallest, k, sums.len(), |number| self.leaf.result(sums[number]), key, |a, b| self.leaf.key.compare(a, b))
     }
 }
 
