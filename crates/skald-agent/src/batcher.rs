@@ -190,7 +190,7 @@ impl Batcher {
         Ok((number, group))
     }
 
-    /// Blocks or unblocks offers. They are blocked while the spool is full.
+    /// Blocks or unblocks offers. They are blocked while the spool is full, or neither it nor the servers take anything.
     pub(crate) fn set_blocked(&self, blocked: bool) {
         let mut state = self.0.state.lock();
         state.blocked = blocked;

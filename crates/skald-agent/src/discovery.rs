@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use skald_discovery::{Discovery, Update};
 use skald_model::seam::Spawner;
 use skald_pipeline::LabelSet;
+use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -48,7 +49,13 @@ impl Discovering {
         let (count, counted) = watch::channel(0);
         let (count, synced) = (Arc::new(count), Synced { count: counted, of: discoveries.len() });
         for (number, discovery) in discoveries.into_iter().enumerate() {
-            let follower = Follower { number, table: Arc::clone(table), changed: Arc::clone(&changed), synced: Arc::clone(&count) };
+            let follower = Follower {
+                number,
+                table: Arc::clone(table),
+                changed: Arc::clone(&changed),
+                synced: Arc::clone(&count),
+                told: Some(HashSet::new()),
+            };
             spawner.spawn("discovery", Box::pin(follower.run(discovery, stopped.clone())));
         }
         Discovering { _stop: stop, synced }
@@ -65,10 +72,12 @@ struct Follower {
     table: Arc<Mutex<TargetTable>>,
     changed: Arc<dyn Fn() + Send + Sync>,
     synced: Arc<watch::Sender<usize>>,
+    /// The groups of the initial listing, while that lasts.
+    told: Option<HashSet<String>>,
 }
 
 impl Follower {
-    async fn run(self, mut discovery: Box<dyn Discovery>, mut stopped: watch::Receiver<()>) {
+    async fn run(mut self, mut discovery: Box<dyn Discovery>, mut stopped: watch::Receiver<()>) {
         loop {
             // Nothing is ever sent: dropping the sender is the stop signal.
             match select(pin!(discovery.next()), pin!(stopped.changed())).await {
@@ -78,14 +87,65 @@ impl Follower {
         }
     }
 
-    fn take(&self, update: Update) {
+    fn take(&mut self, update: Update) {
+        let prefix = format!("{}/", self.number);
         match update {
             Update::Group(group) => {
                 let targets: Vec<LabelSet> = group.targets.into_iter().map(|labels| labels.into_iter().collect()).collect();
-                self.table.lock().replace(&format!("{}/{}", self.number, group.source), targets);
+                let name = prefix + &group.source;
+                self.table.lock().replace(&name, targets);
+                if let Some(told) = &mut self.told {
+                    told.insert(name);
+                }
                 (self.changed)();
             }
-            Update::Synced => self.synced.send_modify(|count| *count += 1),
+            Update::Synced => {
+                if let Some(told) = self.told.take() {
+                    // The table may have groups from before a reload.
+                    self.table.lock().retain(|name| !name.starts_with(&prefix) || told.contains(name));
+                    (self.changed)();
+                }
+                self.synced.send_modify(|count| *count += 1);
+            }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::StreamExt;
+    use futures::channel::mpsc;
+    use skald_discovery::TargetGroup;
+    use skald_pipeline::Relabel;
+    use skald_testkit::SimWorld;
+
+    struct Told(mpsc::UnboundedReceiver<Update>);
+
+    #[async_trait::async_trait]
+    impl Discovery for Told {
+        async fn next(&mut self) -> Update {
+            self.0.next().await.expect("the test keeps the sender")
+        }
+    }
+
+    #[test]
+    fn targets_from_before_a_reload_stay_until_their_discovery_has_listed_all() {
+        let (world, relabel) = (SimWorld::new(1), Arc::new(Relabel::new(&[]).unwrap()));
+        let rules = Rules { job: "j".to_owned(), relabel, hostname: String::new(), encoding: None, decompression: None };
+        let table = Arc::new(Mutex::new(TargetTable::new(rules, TargetFailures::default())));
+        for (group, path) in [("0/stays", "/a"), ("0/gone", "/b"), ("1/other", "/c")] {
+            table.lock().replace(group, vec![[("__path__", path)].into_iter().collect()]);
+        }
+        let (send, receive) = mpsc::unbounded();
+        let _running = Discovering::start(vec![Box::new(Told(receive))], &table, Arc::new(|| {}), &*world.seams().spawner);
+        let paths_after = |update| {
+            send.unbounded_send(update).unwrap();
+            world.spawner.run_until_idle();
+            table.lock().read().iter().map(|found| found.file.path.clone()).collect::<Vec<_>>()
+        };
+        let group = TargetGroup { source: "stays".to_owned(), targets: vec![vec![("__path__".to_owned(), "/a".to_owned())]] };
+        assert_eq!(paths_after(Update::Group(group)), ["/b", "/a", "/c"]);
+        assert_eq!(paths_after(Update::Synced), ["/a", "/c"]);
     }
 }

@@ -42,7 +42,8 @@ pub enum PositionUpdate {
     Cursor {
         /// What follows `cursor-`.
         key: String,
-        /// Opaque except to the source. The positions file stores the first line, and the sidecar the whole value.
+        /// Opaque except to the source. The positions file stores the first line, and the sidecar the whole value. An empty
+        /// one removes the cursor.
         value: String,
     },
 }

@@ -207,8 +207,10 @@ impl Files {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 entries => entries?,
             };
+            // The files of a ConfigMap are links that never change. Kubernetes replaces the link `..data`, through which they lead.
+            let swapped = entries.iter().find(|entry| entry.name == "..data").map_or(Timestamp::MIN, |entry| entry.modified);
             for entry in entries.into_iter().filter(|entry| !entry.is_dir && pattern.is_match(&entry.name)).take(FILES_MAX) {
-                let (path, stamp) = (folder.join(&entry.name), Stamp { len: entry.len, modified: entry.modified });
+                let (path, stamp) = (folder.join(&entry.name), Stamp { len: entry.len, modified: entry.modified.max(swapped) });
                 let read = (known.get(&path) != Some(&stamp)).then(|| self.read(&path, entry.len));
                 look.insert(path, (stamp, read));
             }
@@ -288,6 +290,28 @@ mod tests {
         assert_eq!(group(&mut subject).await, ("a.json".to_owned(), vec!["two ".to_owned(), "three ".to_owned()]));
         std::fs::remove_file(folder.path().join("a.json")).expect("removes");
         assert_eq!(group(&mut subject).await, ("a.json".to_owned(), Vec::new()));
+    }
+
+    #[tokio::test]
+    async fn a_changed_config_map_is_noticed_before_the_refresh() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name: &str| folder.path().join(name);
+        let mount = |version: &str| {
+            std::fs::create_dir(path(version)).expect("writes");
+            std::fs::write(path(version).join("a.json"), format!("[{{targets: [{version}]}}]")).expect("writes");
+            std::os::unix::fs::symlink(version, path("link")).expect("links");
+            std::fs::rename(path("link"), path("..data")).expect("renames");
+        };
+        mount("one");
+        std::os::unix::fs::symlink("..data/a.json", path("a.json")).expect("links");
+        let mut subject = FileDiscovery { refresh: Duration::from_secs(3600), ..discovery(folder.path(), &["*.json"]).expect("a pattern") };
+        assert_eq!((group(&mut subject).await.1, subject.next().await), (vec!["one ".to_owned()], Update::Synced));
+        // Times of files are coarse.
+        subject.clock.sleep(Duration::from_millis(20)).await;
+        mount("two");
+        subject.look().await;
+        assert_eq!(subject.pending.len(), 1);
+        assert_eq!(group(&mut subject).await.1, ["two "]);
     }
 
     #[tokio::test]

@@ -2,7 +2,7 @@ use super::World;
 use super::cursors::Cursors;
 use super::plan::{Plan, PlanError};
 use super::settings::{limits, log_warnings, losses, open_outlet, rate, tail_config};
-use super::start::{StartError, start_source};
+use super::start::{StartError, Started, start_source};
 use crate::config::{Config, ConfigError, Loaded};
 use crate::delivery::{Client, ClientError, Delivery};
 use crate::discovery::Synced;
@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::{error, info, warn};
 
-/// How long a reload waits for discovery before it drops the old targets.
+/// How long a reload waits for discovery before it drops the targets of changed scrape configs.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long startup waits for discovery, so that the first scan includes targets that are found quickly.
 const DISCOVERY_PAUSE: Duration = Duration::from_millis(500);
@@ -57,14 +57,15 @@ pub(super) enum Outlet {
 #[derive(Default)]
 struct Running {
     delivery: Option<Delivery>,
-    sources: Vec<Arc<dyn Source>>,
+    sources: Vec<Started>,
 }
 
 /// A configuration that can be started.
 struct Prepared {
     loaded: Arc<Loaded>,
     plan: Plan,
-    clients: Vec<Client>,
+    /// `None` if they are running already.
+    clients: Option<Vec<Client>>,
 }
 
 /// Work for the file reader thread.
@@ -149,7 +150,9 @@ impl Agent {
     /// See [`AgentError`].
     pub async fn begin(&self) -> Result<(), AgentError> {
         let mut running = self.running.lock().await;
-        let prepared = self.prepare(self.loaded()).await?;
+        let mut prepared = self.prepare(self.loaded()).await?;
+        // The spool must know its clients before the first entry.
+        self.switch_clients(&mut running, &prepared.loaded.config, prepared.clients.take().unwrap_or_default()).await;
         let files = self.switch(&mut running, prepared).await?;
         // Targets that take longer to discover are picked up later.
         self.within(DISCOVERY_PAUSE, files.found).await;
@@ -204,39 +207,29 @@ impl Agent {
     /// Does all checks that are possible before anything is stopped.
     async fn prepare(&self, loaded: Arc<Loaded>) -> Result<Prepared, AgentError> {
         let plan = Plan::new(&loaded.config, &self.world.context)?;
-        let clients = self.open_clients(&loaded.config).await?;
+        let clients = Some(self.open_clients(&loaded.config).await?);
         Ok(Prepared { loaded, plan, clients })
     }
 
-    /// Stops everything except the file reader and starts the prepared configuration.
+    /// Replaces the running configuration by the prepared one. The file reader keeps its jobs.
     async fn switch(&self, running: &mut Running, prepared: Prepared) -> Result<Files, AgentError> {
         let Prepared { loaded, plan, clients } = prepared;
-        stop_sources(&std::mem::take(&mut running.sources)).await;
-        let mut clients = Some(clients);
-        // The spool must know its clients before the first entry.
-        if let Some(clients) = clients.take_if(|_| running.delivery.is_none()) {
-            self.switch_clients(running, &loaded.config, clients).await;
-        }
-        let cursors = self.cursors.known();
-        let mut files = Vec::new();
+        let stays = |before: &&Started| before.stays() && plan.jobs.iter().any(|job| job.config.is_like(&before.config));
+        stop_sources(running.sources.iter().filter(|before| !stays(before))).await;
+        let (cursors, before) = (self.cursors.known(), running.sources.len());
         for job in &plan.jobs {
-            match start_source(job, &self.world, &self.reader, &self.intake(), &cursors).await {
-                Ok(started) => {
-                    running.sources.push(started.source);
-                    files.extend(started.files);
-                }
-                Err(error) => {
-                    stop_sources(&std::mem::take(&mut running.sources)).await;
-                    return Err(error.into());
-                }
-            }
+            let before = running.sources[..before].iter().find(|before| before.config.is_like(&job.config));
+            // After an error the list has both the old and the new sources, for the switch back.
+            let started = start_source(job, before, &self.world, &self.reader, &self.intake(), &cursors).await?;
+            running.sources.push(started);
         }
+        running.sources.drain(..before);
         // Last, because it cannot be undone: the spool forgets what a removed client had not got yet.
         if let Some(clients) = clients {
             self.switch_clients(running, &loaded.config, clients).await;
         }
-        *self.shown.lock() = Shown { loaded, sources: running.sources.clone() };
-        let (jobs, synced): (Vec<_>, Vec<_>) = files.into_iter().unzip();
+        *self.shown.lock() = Shown { loaded, sources: running.sources.iter().map(|started| Arc::clone(&started.source)).collect() };
+        let (jobs, synced): (Vec<_>, Vec<_>) = running.sources.iter().filter_map(|started| started.files.clone()).unzip();
         let found = async { drop(join_all(synced.into_iter().map(Synced::told)).await) }.boxed();
         Ok(Files { jobs, found })
     }
@@ -350,6 +343,6 @@ impl Operations for Agent {
 }
 
 /// Stops all sources concurrently and waits for them.
-async fn stop_sources(sources: &[Arc<dyn Source>]) {
-    join_all(sources.iter().map(|source| source.stop())).await;
+fn stop_sources<'a>(sources: impl IntoIterator<Item = &'a Started>) -> impl Future<Output = Vec<()>> {
+    join_all(sources.into_iter().map(|started| started.source.stop()).collect::<Vec<_>>())
 }

@@ -31,7 +31,7 @@ impl Intake for Cursors {
         // Hold the lock across the offer, so that the later of two offers wins.
         let mut known = self.known.lock();
         let ticket = self.intake.offer(entries, position)?;
-        known.insert(key, value);
+        drop(if value.is_empty() { known.remove(&key) } else { known.insert(key, value) });
         Ok(ticket)
     }
 
@@ -62,5 +62,6 @@ mod tests {
         assert!(offer(1, "b", "2").is_ok() && offer(1, "a", "3").is_err());
         let known: Vec<String> = cursors.known().into_iter().map(|(key, value)| format!("{key}={value}")).collect();
         assert_eq!(known, ["cursor-a=1", "cursor-b=2"]);
+        assert!(offer(0, "a", "").is_ok() && !cursors.known().contains_key("cursor-a"));
     }
 }

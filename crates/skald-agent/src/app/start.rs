@@ -2,7 +2,7 @@
 
 use super::World;
 use super::plan::Job;
-use crate::config::{DiscoveryConfig, SourceConfig};
+use crate::config::{DiscoveryConfig, ScrapeConfig, SourceConfig};
 use crate::discovery::{Discovering, Rules, Synced, TargetTable};
 use crate::files::{FileJob, FileReader, FileSource};
 use crate::intake::Intake;
@@ -22,10 +22,20 @@ use std::sync::Arc;
 const JOURNALCTL: &str = "journalctl";
 
 /// A running source.
+#[derive(Clone)]
 pub(super) struct Started {
+    pub(super) config: ScrapeConfig,
     pub(super) source: Arc<dyn Source>,
     /// For file sources: the job for the reader thread, and a signal that discovery has found all targets.
     pub(super) files: Option<(Arc<FileJob>, Synced)>,
+}
+
+impl Started {
+    /// Whether it keeps running through a reload that leaves its scrape config as it is. Syslog has no acknowledgements, so what is on its
+    /// way to a listener that closes is lost. Other sources, and listeners with TLS, start again to read their credentials anew.
+    pub(super) fn stays(&self) -> bool {
+        matches!(&self.config.source, SourceConfig::Syslog(syslog) if syslog.tls_config.is_none()) && self.source.status().ready
+    }
 }
 
 /// Why a source did not start.
@@ -66,14 +76,18 @@ impl StartError {
     }
 }
 
-/// Starts the source of a scrape config. It resumes from its entry in `cursors`, if any.
+/// Starts the source of a scrape config. It resumes from its entry in `cursors`, if any. `before` ran the same config until now.
 pub(super) async fn start_source(
     job: &Job,
+    before: Option<&Started>,
     world: &World,
     reader: &FileReader,
     intake: &Arc<dyn Intake>,
     cursors: &BTreeMap<String, String>,
 ) -> Result<Started, StartError> {
+    if let Some(before) = before.filter(|before| before.stays()) {
+        return Ok(before.clone());
+    }
     let name = job.config.job_name.as_str();
     let sink = || SinkParts {
         relabel: Arc::clone(&job.relabel),
@@ -83,7 +97,7 @@ pub(super) async fn start_source(
     };
     let failed = |source: SourceError| StartError { job: name.to_owned(), source };
     let source: Arc<dyn Source> = match &job.config.source {
-        SourceConfig::Files(discovery) => return start_files(job, discovery, world, reader).await.map_err(failed),
+        SourceConfig::Files(discovery) => return start_files(job, discovery, before, world, reader).await.map_err(failed),
         SourceConfig::Syslog(config) => {
             let (names, metrics) = (Arc::clone(&world.names), world.syslog.clone());
             let started = SyslogSource::start(name, (**config).clone(), sink(), names, metrics, &world.seams).await;
@@ -105,10 +119,16 @@ pub(super) async fn start_source(
             Arc::new(started.map_err(|error| failed(error.into()))?)
         }
     };
-    Ok(Started { source, files: None })
+    Ok(Started { config: job.config.clone(), source, files: None })
 }
 
-async fn start_files(job: &Job, config: &DiscoveryConfig, world: &World, reader: &FileReader) -> Result<Started, SourceError> {
+async fn start_files(
+    job: &Job,
+    config: &DiscoveryConfig,
+    before: Option<&Started>,
+    world: &World,
+    reader: &FileReader,
+) -> Result<Started, SourceError> {
     let rules = Rules {
         job: job.config.job_name.clone(),
         relabel: Arc::clone(&job.relabel),
@@ -116,7 +136,9 @@ async fn start_files(job: &Job, config: &DiscoveryConfig, world: &World, reader:
         encoding: job.config.encoding.clone(),
         decompression: job.decompression(),
     };
-    let table = Arc::new(Mutex::new(TargetTable::new(rules, world.failures.clone())));
+    // Known targets stay while discovery fails.
+    let table = before.and_then(|before| before.files.as_ref()).map(|(files, _)| Arc::clone(&files.table));
+    let table = table.unwrap_or_else(|| Arc::new(Mutex::new(TargetTable::new(rules, world.failures.clone()))));
     let discoveries = discoveries(config, world).await?;
     let thread = reader.clone();
     let discovering = Discovering::start(discoveries, &table, Arc::new(move || thread.targets_changed()), &*world.seams.spawner);
@@ -129,7 +151,7 @@ async fn start_files(job: &Job, config: &DiscoveryConfig, world: &World, reader:
         table: Arc::clone(&table),
     };
     let source = Arc::new(FileSource::new(&name, table, reader.clone(), discovering));
-    Ok(Started { source, files: Some((Arc::new(files), synced)) })
+    Ok(Started { config: job.config.clone(), source, files: Some((Arc::new(files), synced)) })
 }
 
 async fn discoveries(config: &DiscoveryConfig, world: &World) -> Result<Vec<Box<dyn Discovery>>, SourceError> {

@@ -205,6 +205,34 @@ async fn a_configuration_that_does_not_start_brings_the_old_one_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_syslog_connection_outlasts_reloads_that_leave_its_job_alone() {
+    use tokio::io::AsyncWriteExt;
+    const SYSLOG: &str = "  - {job_name: s, syslog: {listen_address: '127.0.0.1:0', labels: {job: s}}}\n";
+    let case = Case::new().await;
+    case.configure(SYSLOG);
+    let agent = case.start().await;
+    let address = async || agent.statuses().await.pop().expect("it is the last job").active[0].details[0].1.clone();
+    let first = address().await;
+    let mut sender = case.seams.network.connect(&first).await.expect("it listens");
+    sender.write_all(b"23 <13>1 - h a p m - wh").await.expect("it is open");
+
+    case.configure(&format!("{STATIC}{SYSLOG}"));
+    agent.reload().await.expect("it is right");
+    case.configure(&format!("{SYSLOG}  - {{job_name: t, syslog: {{listen_address: '{first}'}}}}\n"));
+    agent.reload().await.expect_err("the port is taken");
+    assert_eq!(address().await, first);
+    sender.write_all(b"ole").await.expect("it is open");
+    case.server.has(&["{job=\"s\"} whole"]).await;
+
+    case.configure(&SYSLOG.replace("job: s", "job: new").replace("127.0.0.1:0", &first));
+    agent.reload().await.expect("the old listener has made way");
+    let mut sender = case.seams.network.connect(&first).await.expect("it listens");
+    sender.write_all(b"22 <13>1 - h a p m - next").await.expect("it is open");
+    case.server.has(&["{job=\"s\"} whole", "{job=\"new\"} next"]).await;
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn standard_input_is_sent_to_its_end() {
     let case = Case::new().await;
     case.configure("  - {job_name: a, static_configs: [{labels: {job: one, __path__: /x}}, {}, {labels: {host: h, none: }}]}\n");

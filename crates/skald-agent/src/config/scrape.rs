@@ -36,6 +36,13 @@ pub struct ScrapeConfig {
     pub source: SourceConfig,
 }
 
+impl ScrapeConfig {
+    /// Whether they differ in nothing but their place.
+    pub fn is_like(&self, other: &Self) -> bool {
+        *self == ScrapeConfig { place: self.place, ..other.clone() }
+    }
+}
+
 /// The one source of a scrape config.
 #[derive(Debug, Clone, PartialEq)]
 pub enum SourceConfig {

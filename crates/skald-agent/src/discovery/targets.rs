@@ -105,6 +105,11 @@ impl TargetTable {
         }
     }
 
+    /// Removes the groups for whose names `stays` is false.
+    pub fn retain(&mut self, stays: impl Fn(&str) -> bool) {
+        self.groups.retain(|name, _| stays(name));
+    }
+
     /// The active targets, without duplicate keys.
     pub fn read(&self) -> Vec<&Found> {
         self.split().0

@@ -73,6 +73,7 @@ impl Fold {
         match update {
             PositionUpdate::File(position) => self.insert(position.clone(), number),
             PositionUpdate::FileDone(id) => drop(self.files.remove(id)),
+            PositionUpdate::Cursor { key, value } if value.is_empty() => drop(self.cursors.remove(&format!("{CURSOR}{key}"))),
             PositionUpdate::Cursor { key, value } => drop(self.cursors.insert(format!("{CURSOR}{key}"), value.clone())),
         }
     }
@@ -104,3 +105,17 @@ impl Fold {
 
 /// Key prefix for sources other than files.
 pub(crate) const CURSOR: &str = "cursor-";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_cursor_removes_its_key() {
+        let positions =
+            [("a", "1"), ("b", "2"), ("a", "")].map(|(key, value)| PositionUpdate::Cursor { key: key.into(), value: value.into() });
+        let mut fold = Fold::default();
+        fold.apply(Updates { number: 1, previous: 0, resumes: false, positions: &positions });
+        assert_eq!(fold.cursors, [("cursor-b".to_owned(), "2".to_owned())].into());
+    }
+}

@@ -59,7 +59,10 @@ pub(crate) async fn write_groups(shared: Arc<Shared>) {
         };
         compressor = returned;
         match select(pin!(shared.settle(prepared, written)), pin!(shared.stopped())).await {
-            Either::Left(_) => shared.batcher.set_durable(number),
+            Either::Left(_) => {
+                shared.batcher.set_blocked(false);
+                shared.batcher.set_durable(number);
+            }
             Either::Right(_) => return,
         }
     }
@@ -110,6 +113,8 @@ impl Shared {
                     if self.delivered_within(number, pause).await {
                         return;
                     }
+                    // Neither disk nor server works. A push that was taken now would get no answer, and be taken again with each retry.
+                    self.batcher.set_blocked(true);
                     pause = (pause * 2).min(RETRY_LAST);
                     self.keep(Need::Room).await;
                 }

@@ -85,7 +85,10 @@ impl Board {
     pub(super) fn see(&self, id: &str, labels: Labels, is_running: bool, start: impl FnOnce() -> Place) -> Option<Assignment> {
         let mut board = self.0.lock();
         let known = board.entry(id.to_owned()).or_insert_with(|| Known { labels: Arc::default(), place: start(), reading: Reading::Due });
-        known.labels = Arc::new(labels);
+        // A container loses its addresses and ports when it stops. Its last lines get the labels that it ran with.
+        if is_running || !matches!(known.reading, Reading::Now { .. }) {
+            known.labels = Arc::new(labels);
+        }
         let is_due = match known.reading {
             Reading::Now { .. } => false,
             Reading::Due => true,

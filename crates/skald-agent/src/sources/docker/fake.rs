@@ -53,6 +53,8 @@ struct Container {
     is_running: bool,
     /// Not in the list.
     is_hidden: bool,
+    /// Appended to its name.
+    suffix: &'static str,
     /// Number of the stream, nanosecond, text.
     log: Vec<(u8, i64, String)>,
 }
@@ -114,6 +116,10 @@ impl FakeEngine {
         self.container(id, |container| container.is_hidden = is_hidden);
     }
 
+    pub(super) fn rename(&self, id: &str, suffix: &'static str) {
+        self.container(id, |container| container.suffix = suffix);
+    }
+
     pub(super) fn remove(&self, id: &str) {
         self.change(|state| state.containers.remove(id));
     }
@@ -154,7 +160,7 @@ async fn list(State(engine): State<Shared>) -> Json<Value> {
     let state = engine.state.lock();
     let listed = state.containers.iter().filter(|(_, container)| !container.is_hidden).map(|(id, container)| {
         json!({
-            "Id": id, "Names": [format!("/name-{id}")], "Image": "image", "ImageID": "sha256:1", "Labels": {"a.b": "c"},
+            "Id": id, "Names": [format!("/name-{id}{}", container.suffix)], "Image": "image", "ImageID": "sha256:1", "Labels": {"a.b": "c"},
             "State": if container.is_running { "running" } else { "exited" }, "Ports": [], "HostConfig": {"NetworkMode": "bridge"},
             "NetworkSettings": {"Networks": {"bridge": {"NetworkID": "n1", "IPAddress": "172.17.0.2"}}},
         })

@@ -99,7 +99,6 @@ impl Follower {
     /// Reads the log, optionally following it, and processes the lines not seen before.
     async fn read(&mut self, follow: bool, is_terminal: bool) -> Result<(), EngineError> {
         let engine = Arc::clone(&self.tools.engine);
-        self.labels = self.tools.board.labels(&self.id).unwrap_or_else(|| Arc::clone(&self.labels));
         let mut log = ticking(&mut self.sink, engine.logs(&self.id, self.place.since(), follow)).await?;
         let mut replay = self.place.replay();
         let mut decoder = Decoder::new(is_terminal, self.tools.line_max);
@@ -118,6 +117,8 @@ impl Follower {
     }
 
     async fn take_all(&mut self, lines: &mut Vec<Line>, replay: &mut Replay) {
+        // The container may have been renamed.
+        self.labels = self.tools.board.labels(&self.id).unwrap_or_else(|| Arc::clone(&self.labels));
         for line in lines.drain(..) {
             let hash = xxh3_64(line.text.as_bytes());
             if !replay.knows(line.stream, line.timestamp.0, hash) {

@@ -6,6 +6,7 @@ use super::engine::{Engine, EngineError, Events};
 use super::follower::{Follower, Tools};
 use super::labels::Listing;
 use super::place::Place;
+use crate::intake::PositionUpdate;
 use crate::sink::{EntrySink, SinkParts};
 use crate::sources::tasks::{Stop, Tasks};
 use skald_runtime::chain;
@@ -129,7 +130,9 @@ impl Keeper {
         for id in self.state.board.unlisted(&listed).iter().take(UNLISTED_MAX) {
             // Forget only removed containers. One that just stopped matching the filters may match again, and then resumes from its
             // position.
-            if engine.inspect(id).await.is_err_and(|error| error.is_gone()) {
+            let remove_cursor =
+                || self.sink.intake.offer(&mut Vec::new(), Some(PositionUpdate::Cursor { key: id.clone(), value: String::new() }));
+            if engine.inspect(id).await.is_err_and(|error| error.is_gone()) && remove_cursor().is_ok() {
                 self.state.board.forget(id);
             }
         }

@@ -235,6 +235,21 @@ async fn a_container_that_is_gone_is_forgotten_and_one_that_is_filtered_out_is_n
     world.check_numbers(2..4).await;
     world.engine.remove("a");
     world.until("it to go", || source.status().active.is_empty() && source.status().dropped.is_empty()).await;
+    assert_eq!(world.intake.cursors().pop().unwrap(), "a=");
+    source.stop().await;
+}
+
+#[tokio::test]
+async fn lines_of_a_renamed_container_have_its_new_name() {
+    let world = World::new();
+    world.engine.run("a", false);
+    world.write("a", 0..1);
+    let source = world.start_with(&[], RULES, "refresh_interval: 1s").await;
+    world.check_numbers(0..1).await;
+    world.engine.rename("a", "-new");
+    world.until("the new name", || source.status().active[0].labels.get("c") == Some("a-new")).await;
+    world.write("a", 1..2);
+    assert_eq!(world.lines(1).await, [r#"1000000000 {c="a-new", stream="stdout"} 1"#]);
     source.stop().await;
 }
 

@@ -98,6 +98,20 @@ fn what_waits_in_memory_is_written_once_the_disk_takes_it() {
 }
 
 #[test]
+fn offers_are_refused_while_neither_disk_nor_server_takes_anything() {
+    let world = world(7);
+    let mut node = Node::open(&world, &USUAL).unwrap();
+    world.disk.set_free(0);
+    let ticket = node.offer(1, 2).unwrap();
+    node.cut();
+    node.advance(Duration::from_secs(2));
+    assert!(!node.is_durable(ticket) && node.offer(1, 1).is_err());
+    assert_eq!(node.receive_all(0), lines(1, 0..2));
+    node.ack_all(0);
+    assert!(node.is_durable(ticket) && node.offer(1, 1).is_ok());
+}
+
+#[test]
 fn one_group_at_a_time_is_kept_in_memory_while_the_disk_fails() {
     let world = world(5);
     let mut node = Node::open(&world, &USUAL).unwrap();
