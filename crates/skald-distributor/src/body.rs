@@ -133,9 +133,24 @@ impl Format {
             Outer::Deflate if has_zlib_header(body) => Cow::Owned(inflate(ZlibDecoder::new(body), max, held)?),
             Outer::Deflate => Cow::Owned(inflate(DeflateDecoder::new(body), max, held)?),
             Outer::Zstd => Cow::Owned(inflate(zstd(body)?, max, held)?),
-            Outer::Lz4 => Cow::Owned(inflate(FrameDecoder::new(body), max, held)?),
+            Outer::Lz4 => Cow::Owned(inflate(Lz4Frames(FrameDecoder::new(body)), max, held)?),
         };
         if self.content == Content::Snappy { Ok(Cow::Owned(unsnap(&inner, max, held)?)) } else { Ok(inner) }
+    }
+}
+
+/// Reads all frames of a body. The decoder alone reports an end after each.
+struct Lz4Frames<'a>(FrameDecoder<&'a [u8]>);
+
+impl Read for Lz4Frames<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let left = self.0.get_ref().len();
+            let read = self.0.read(buffer)?;
+            if read > 0 || self.0.get_ref().len() == left {
+                return Ok(read);
+            }
+        }
     }
 }
 

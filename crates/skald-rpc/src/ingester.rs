@@ -173,7 +173,7 @@ pub struct Refusal {
 #[derive(Debug, thiserror::Error)]
 pub enum PushError {
     /// Some streams or entries were refused; the rest of the batch is durable.
-    #[error("{}", .0.last().map_or("refused", |refusal| refusal.message.as_str()))]
+    #[error("{}", deciding(.0).map_or("refused", |refusal| refusal.message.as_str()))]
     Refused(Vec<Refusal>),
     /// The WAL could not be written; nothing of the batch is acknowledged.
     #[error("append to the write-ahead log")]
@@ -192,11 +192,16 @@ impl PushError {
 
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::Refused(refusals) => refusals.last().map_or(ErrorKind::InvalidInput, |refusal| refusal.kind),
+            Self::Refused(refusals) => deciding(refusals).map_or(ErrorKind::InvalidInput, |refusal| refusal.kind),
             Self::Wal(_) => ErrorKind::Internal,
             Self::Unavailable(_) => ErrorKind::Unavailable,
         }
     }
+}
+
+/// The refusal that a client is told of: the last, unless it would keep the client from sending again what a limit has put off.
+fn deciding(refusals: &[Refusal]) -> Option<&Refusal> {
+    refusals.iter().rfind(|refusal| refusal.kind == ErrorKind::LimitExceeded).or(refusals.last())
 }
 
 /// Why an ingester did not answer.

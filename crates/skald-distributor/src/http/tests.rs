@@ -423,7 +423,7 @@ fn what_ingesters_refuse_is_the_answer() {
         vec![refusal(ErrorKind::LimitExceeded, "stream_limit", "many"), refusal(ErrorKind::InvalidInput, "too_far_behind", "late")];
     server.ingester.answer_with(move |_, _| Err(PushError::Refused(refusals.clone())));
     let answer = server.send_json(&body(r#"{"a":"b"}"#, &[(0, "x", "")]));
-    assert_eq!((answer.status, answer.body.as_str()), (400, "late\n"));
+    assert_eq!((answer.status, answer.body.as_str()), (429, "many\n"), "a 400 would lose what only has to wait");
     server.check_metric("skald_discarded_samples_total{reason=\"stream_limit\",tenant=\"t\",format=\"\"} 1");
     server.check_metric("skald_discarded_bytes_total{reason=\"too_far_behind\",tenant=\"t\",format=\"\"} 2");
     let server = Server::new(Limits::default());

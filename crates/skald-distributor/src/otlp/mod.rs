@@ -148,6 +148,7 @@ impl<'r, 'i, 'b> Reader<'r, 'i, 'b> {
     fn record(&mut self, record: LogRecord<'b>, labels: &LabelSet, records_len: usize) -> Result<(), PushFailure> {
         self.take_metadata(&record)?;
         self.begin_stream(labels, records_len)?;
+        let timestamp = self.timestamp(&record);
         self.line.clear();
         let line = match record.body {
             AnyValue::String(text) => text,
@@ -160,14 +161,18 @@ impl<'r, 'i, 'b> Reader<'r, 'i, 'b> {
         self.record.append_to(&mut pairs);
         self.resource.append_to(&mut pairs);
         self.scope.append_to(&mut pairs);
-        self.intake.entry(self.timestamp(&record), line, &pairs)?;
+        self.intake.entry(timestamp, line, &pairs)?;
         self.pairs = pairs.reuse();
         self.budget.take((self.record.text_len() + self.line.len() + self.labels.bytes()) as u64, self.intake)
     }
 
-    fn timestamp(&self, record: &LogRecord<'_>) -> Timestamp {
+    fn timestamp(&mut self, record: &LogRecord<'_>) -> Timestamp {
         match (record.time, record.observed_time) {
-            (0, 0) => self.now,
+            (0, 0) => {
+                // With one time for all, equal records would count as one.
+                let next = Timestamp(self.now.0.saturating_add(1));
+                mem::replace(&mut self.now, next)
+            }
             (0, nanos) | (nanos, _) => Timestamp(i64::try_from(nanos).unwrap_or(i64::MAX)),
         }
     }

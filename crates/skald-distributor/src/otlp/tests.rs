@@ -85,9 +85,9 @@ fn fields_of_a_record_become_metadata() {
 
 #[test]
 fn a_record_without_a_time_happened_when_it_was_seen_or_now() {
-    let seen = format!(r#"{{"observedTimeUnixNano":"{NOW}000000009"}},{{}}"#);
+    let seen = format!(r#"{{"observedTimeUnixNano":"{NOW}000000009"}},{{}},{{}}"#);
     let unknown = |at: u64| format!(r#"{{service_name="unknown_service"}} {at}  ~detected_level=unknown"#);
-    check(&export("", "", &seen), &[&unknown(9), &unknown(0)]);
+    check(&export("", "", &seen), &[&unknown(9), &unknown(0), &unknown(1)]);
 }
 
 #[test]
@@ -241,10 +241,14 @@ fn bodies_may_be_compressed() {
     let json = export("", "", &record(0, "x", ""));
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(json.as_bytes()).expect("to memory");
-    let mut lz4 = lz4_flex::frame::FrameEncoder::new(Vec::new());
-    lz4.write_all(json.as_bytes()).expect("to memory");
+    let lz4_frame = |part: &[u8]| {
+        let mut lz4 = lz4_flex::frame::FrameEncoder::new(Vec::new());
+        lz4.write_all(part).expect("to memory");
+        lz4.finish().expect("to memory")
+    };
+    let lz4 = json.as_bytes().chunks(50).flat_map(lz4_frame).collect();
     let zstd = zstd::encode_all(json.as_bytes(), 1).expect("to memory");
-    let bodies = [("gzip", gzip.finish().expect("to memory")), ("lz4", lz4.finish().expect("to memory")), ("zstd", zstd)];
+    let bodies = [("gzip", gzip.finish().expect("to memory")), ("lz4", lz4), ("zstd", zstd)];
     for (encoding, body) in bodies {
         let headers =
             |encoding: &'static str| [("content-type", "application/json"), ("x-scope-orgid", "t"), ("content-encoding", encoding)];
