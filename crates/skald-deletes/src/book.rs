@@ -4,10 +4,12 @@ use crate::{Hold, Request};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skald_model::ErrorKind;
+use skald_store::hash_chain::Hash;
 use skald_store::{Numbered, NumberedError, ObjectStore};
 
 /// Folder of the books in a store.
 pub const FOLDER: &str = "~deletes/";
+const CHECKSUM: &str = "checksum";
 /// A writer recognises its change until this many others have followed.
 const CHANGES_KEPT: usize = 256;
 
@@ -61,9 +63,29 @@ impl Book {
     /// See [`BookError`].
     pub async fn newest(store: &dyn ObjectStore) -> Result<Book, BookError> {
         match Numbered::new(store, FOLDER).newest().await? {
-            Some((number, text)) => serde_json::from_slice(&text).map_err(|error| BookError::Unreadable(number, error)),
+            Some((number, text)) => Book::parse(number, &text).map_err(|error| BookError::Unreadable(number, error)),
             None => Ok(Book::default()),
         }
+    }
+
+    fn parse(number: u64, text: &[u8]) -> serde_json::Result<Book> {
+        let mut book: Book = serde_json::from_slice(text)?;
+        let checksum = book.later.remove(CHECKSUM);
+        // A version without checksums copies that of the book before.
+        if checksum.as_ref().and_then(|checksum| checksum.as_str()).is_some_and(|checksum| checksum.starts_with(&format!("{number}:"))) {
+            let body = &text[..text.len().saturating_sub(ending(number, &[]).len())];
+            if !text.ends_with(ending(number, body).as_bytes()) {
+                return Err(serde::de::Error::custom("it does not match its checksum"));
+            }
+        }
+        Ok(book)
+    }
+
+    fn encode(&self) -> serde_json::Result<Vec<u8>> {
+        let mut text = serde_json::to_vec(self)?;
+        text.pop();
+        text.extend(ending(self.number, &text).bytes());
+        Ok(text)
     }
 
     /// The next book, to be altered by the change `id`.
@@ -82,9 +104,14 @@ impl Book {
     /// # Errors
     /// When the store fails. The book may still take effect, now or later.
     pub(crate) async fn publish(&self, store: &dyn ObjectStore) -> Result<bool, BookError> {
-        let text = Bytes::from(serde_json::to_vec(self).map_err(|error| BookError::Unreadable(self.number, error))?);
+        let text = Bytes::from(self.encode().map_err(|error| BookError::Unreadable(self.number, error))?);
         Ok(Numbered::new(store, FOLDER).publish(self.number, text).await?)
     }
+}
+
+/// The last field and the closing brace of a book that begins with `body`.
+fn ending(number: u64, body: &[u8]) -> String {
+    format!(r#","{CHECKSUM}":"{number}:{}"}}"#, Hash::of(body))
 }
 
 #[cfg(test)]
@@ -92,6 +119,21 @@ mod tests {
     use super::*;
     use futures::executor::block_on;
     use skald_store::MemoryStore;
+
+    #[test]
+    fn no_altered_bit_goes_unnoticed_and_an_outdated_checksum_is_ignored() {
+        let hold = r#"{"id":"a","tenant":"t","start":1,"end":2,"created":3,"reason":"r"}"#;
+        let book = Book::parse(7, format!(r#"{{"number":7,"put":"x","requests":[],"holds":[{hold}]}}"#).as_bytes()).expect("it is sound");
+        let text = book.encode().expect("it is JSON");
+        assert_eq!(Book::parse(7, &text).expect("it is sound"), book);
+        for bit in 0..8 * text.len() {
+            let mut altered = text.clone();
+            altered[bit / 8] ^= 1 << (bit % 8);
+            assert!(Book::parse(7, &altered).ok().is_none_or(|read| Book { later: Default::default(), ..read } == book), "bit {bit}");
+        }
+        let next = String::from_utf8(text).expect("it is JSON").replace(r#""number":7"#, r#""number":8"#);
+        assert_eq!(Book::parse(8, next.as_bytes()).expect("it is sound").holds, book.holds);
+    }
 
     #[test]
     fn what_a_later_version_adds_is_skipped_and_nonsense_is_named() {
