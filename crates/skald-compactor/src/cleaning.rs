@@ -134,7 +134,7 @@ impl Compactor {
     }
 
     async fn clean_object(&self, object: &Arc<DataObject>, removals: &Removals) -> Result<Outcome, Failure> {
-        if !self.catalog.is_stored(object) || self.left_alone.lock().contains(&object.path) {
+        if !self.catalog.is_stored(object) || self.is_left_alone(object) {
             return Ok(Outcome::Skipped);
         }
         let (sources, is_undoable) = (vec![object.clone()], !self.undo_window().is_zero());
@@ -145,7 +145,7 @@ impl Compactor {
                 let expired = object.rows().map(|rows| (rule.reason(), rows.count));
                 return Ok(Outcome::Replaced(Merge { sources, merged: None, step, is_undoable }, expired));
             }
-            Ok(Effect::SomeExpired(rule)) => Some(rule),
+            Ok(Effect::SomeExpired(rule, _)) => Some(rule),
             Ok(Effect::MaybeDeleted) => None,
             // The full read below reports the damage and sets the object aside.
             Err(error) if is_lasting(&error) => None,

@@ -22,6 +22,8 @@ const LAG_TOLD: Duration = Duration::from_secs(3600);
 pub(crate) struct RetentionClock {
     file: PathBuf,
     reached: Mutex<Option<Reached>>,
+    /// The start of the process, if it had nothing stored that a wrong clock could cost.
+    empty_start: Option<Reached>,
 }
 
 /// The last retention time, and the monotonic time at which it was reached.
@@ -32,18 +34,17 @@ struct Reached {
 }
 
 impl RetentionClock {
-    pub(crate) fn new(data_dir: &Path) -> Self {
-        RetentionClock { file: clock_file(data_dir), reached: Mutex::default() }
+    pub(crate) fn new(data_dir: &Path, is_store_empty: bool, seams: &Seams) -> Self {
+        let empty_start = is_store_empty.then(|| Reached { time: seams.clock.now(), at: seams.clock.monotonic() });
+        RetentionClock { file: clock_file(data_dir), reached: Mutex::default(), empty_start }
     }
 
-    /// The current retention time. If none is saved, starts from `newest`, the end of the newest stored day.
+    /// The current retention time. If none is saved and the store had data, starts from `newest`, the end of the newest stored day.
     pub(crate) async fn now(&self, seams: &Seams, newest: Option<Timestamp>) -> Timestamp {
         let (clock, at) = (seams.clock.now(), seams.clock.monotonic());
         let known = *self.reached.lock();
-        let before = match known {
-            Some(reached) => reached,
-            None => Reached { time: self.read(seams).or(newest.map(|newest| newest.min(clock))).unwrap_or(clock), at },
-        };
+        let before = known.or_else(|| self.read(seams).map(|time| Reached { time, at })).or(self.empty_start);
+        let before = before.unwrap_or(Reached { time: newest.map_or(clock, |newest| newest.min(clock)), at });
         let time = follow(before.time, at.saturating_sub(before.at), clock);
         *self.reached.lock() = Some(Reached { time, at });
         if known.is_none() && time.plus(LAG_TOLD) < clock {

@@ -91,15 +91,18 @@ impl Compactor {
         if self.is_short_of_space() { Duration::ZERO } else { self.config.compactor.retention_delete_delay }
     }
 
-    /// Objects removed by retention that must stay restorable, because of the undo window or a hold on their day. `None` if that is unknown
-    /// or the chain lacks the manifest's changes, in which case the manifest must be kept.
+    /// Objects removed by retention that must stay restorable, because of the undo window or a hold on their day, and those that the chain
+    /// has as live, in case the newest manifest was lost. `None` if that is unknown or the chain lacks the manifest's changes, in which case
+    /// the manifest must be kept.
     async fn spared(&self, table: &TableId, now: Timestamp, delay: Duration) -> Option<HashSet<String>> {
         let history = self.record(table).await?;
         let expired: Vec<_> = history.removed_by(Reason::Retention).collect();
         let is_held = !expired.is_empty() && !self.deletes.read().await.ok()?.holds(&table.tenant, table.day.range()).is_empty();
         // A removal that a wrong clock dated far ahead must not keep files until then.
         let is_recent = |since: Timestamp| now.minus(delay) < since && since < now.plus(delay);
-        Some(expired.into_iter().filter(|(_, since)| is_held || is_recent(*since)).map(|(name, _)| name.clone()).collect())
+        let restorable = expired.into_iter().filter(|(_, since)| is_held || is_recent(*since)).map(|(name, _)| name);
+        let is_removed = self.catalog.known_table(table).is_some_and(|table| table.manifest > 0 && table.objects.is_empty());
+        Some(restorable.chain(history.live().filter(|_| !is_removed)).cloned().collect())
     }
 
     /// Whether the disk of the data objects has less than twice the free space at which pushes are refused. A remote store has room.

@@ -58,8 +58,8 @@ pub struct Compactor {
     clean: Arc<Mutex<HashSet<(String, u64)>>>,
     /// The revision at which each table was fully recorded in its hash chain.
     sealed: Arc<Mutex<HashMap<TableId, u64>>>,
-    /// Names of objects that could not be merged.
-    left_alone: Arc<Mutex<HashSet<String>>>,
+    /// Names of objects that could not be merged, and when to try again.
+    left_alone: Arc<Mutex<HashMap<String, Duration>>>,
     /// Whether several ingesters flush copies of the same entries.
     has_copies: bool,
     /// When the current merge backlog began.
@@ -84,7 +84,7 @@ impl Compactor {
     pub fn new(parts: Parts) -> Self {
         let Parts { config, limits, catalog, deletes, disk_id, seams, metrics } = parts;
         let publisher = Publisher { disk: disk_id, random: seams.random.clone() };
-        let clock = Arc::new(RetentionClock::new(&config.storage.data_dir));
+        let clock = Arc::new(RetentionClock::new(&config.storage.data_dir, catalog.tenants().is_empty(), &seams));
         Compactor {
             catalog,
             limits,

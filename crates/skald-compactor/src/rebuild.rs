@@ -226,6 +226,9 @@ impl Inspector {
             Err(error) if error.kind() == ErrorKind::Corrupt => return Ok(vec![chain(&error)]),
             Err(error) => return Err(error.into()),
         };
+        if files.listing.lacks_manifest(self.store.as_ref(), table).await {
+            return Ok(vec![LoadError::Missing(table.clone()).to_string()]);
+        }
         let Some(manifest) = files.manifest else { return Ok(Vec::new()) };
         let listed = |name: &str| {
             let objects = files.listing.incoming.iter().chain(&files.listing.merged).map(|(_, meta)| meta);

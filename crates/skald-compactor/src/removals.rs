@@ -24,7 +24,8 @@ pub(crate) enum Effect {
     Nothing,
     /// The rows must be read to find out.
     MaybeDeleted,
-    SomeExpired(Rule),
+    /// With the share of its line bytes that is in wholly expired runs.
+    SomeExpired(Rule, f64),
     /// It can be dropped without being read.
     AllExpired(Rule),
 }
@@ -71,20 +72,22 @@ impl Removals {
     fn effect(&self, footer: &Footer, streams: &StreamTable) -> Effect {
         let new: Vec<_> = self.deletions.iter().filter(|deletion| deletion.number > footer.deletes).collect();
         let is_held = |min, max| self.held.iter().any(|held| held.covers(min, max));
-        let (mut rule, mut is_all, mut is_deleted) = (None, true, false);
+        let (mut rule, mut is_all, mut is_deleted, mut bytes, mut expired_bytes) = (None, true, false, 0, 0);
         for stream in 0..footer.stream_count {
             let labels = streams.labels(stream);
             let expiry = self.periods.of(&labels);
-            for (min, max) in footer.runs_of(stream).map(|(_, run)| (run.min_time, run.max_time)) {
+            for (min, max, len) in footer.runs_of(stream).map(|(_, run)| (run.min_time, run.max_time, u64::from(run.line_bytes))) {
                 let expired = expiry.filter(|expiry| min < expiry.cutoff && !is_held(min, max.min(Timestamp(expiry.cutoff.0 - 1))));
                 rule = rule.or(expired.map(|expiry| &expiry.rule));
-                is_all &= expired.is_some_and(|expiry| max < expiry.cutoff) && !self.held.iter().any(|held| held.overlaps(min, max));
+                let goes = expired.is_some_and(|expiry| max < expiry.cutoff) && !self.held.iter().any(|held| held.overlaps(min, max));
+                is_all &= goes;
+                (bytes, expired_bytes) = (bytes + len, expired_bytes + if goes { len } else { 0 });
                 is_deleted = is_deleted || (!is_held(min, max) && new.iter().any(|deletion| deletion.touches(&labels, min, max)));
             }
         }
         match rule.cloned() {
             Some(rule) if is_all => Effect::AllExpired(rule),
-            Some(rule) => Effect::SomeExpired(rule),
+            Some(rule) => Effect::SomeExpired(rule, expired_bytes as f64 / bytes.max(1) as f64),
             None if is_deleted => Effect::MaybeDeleted,
             None => Effect::Nothing,
         }

@@ -5,6 +5,7 @@ use skald_model::ErrorKind;
 use skald_runtime::chain;
 use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Step, hash_object};
 use skald_store::{Merge, TableId};
+use std::collections::HashSet;
 use std::time::Duration;
 use tracing::{error, warn};
 
@@ -30,6 +31,10 @@ impl Compactor {
     async fn seal_table(&self, id: &TableId, is_late: &impl Fn() -> bool) -> Result<bool, ChainError> {
         let Some(table) = self.catalog.table(id).await.filter(|table| table.problem.is_none()) else { return Ok(false) };
         let (history, store) = (self.catalog.record(id).await?, self.catalog.store().as_ref());
+        let live: HashSet<&String> = table.objects.iter().map(|object| &object.path).collect();
+        for object in history.live().filter(|name| !live.contains(name)) {
+            error!(object, "a sealed data object is lost or hidden, and answers lack its entries; skald verify says more");
+        }
         let mut sealed = Vec::new();
         for object in &table.objects {
             if !self.catalog.is_stored(object) || history.hash_of(&object.path).is_some() || is_late() {

@@ -116,7 +116,7 @@ async fn remote(runtime: &Runtime, site: &Site, url: &S3Url, part: &Part) -> Res
 /// Takes ownership of the bucket until shutdown. Heartbeats bypass the retry layer, where they could queue behind queries.
 async fn own(runtime: &Runtime, s3: Arc<dyn ObjectStore>, disk: DiskId, part: &Part) -> Result<(), Failure> {
     let owner = Owner::take(s3.clone(), disk, &host(runtime), runtime.seams(), said_once(|why| part.not_ready(why))).await?;
-    if is_of_cluster(s3.as_ref()).await? {
+    if patiently(runtime, &|why| part.not_ready(why), "read", || is_of_cluster(s3.as_ref()), StoreError::kind).await? {
         owner.release().await?;
         return Err(OwnerError::Cluster.into());
     }

@@ -21,6 +21,8 @@ use tracing::{info, warn};
 
 /// Merged objects per manifest. They are batched because each manifest rewrites the table's whole index.
 pub(crate) const MERGES_MAX: usize = 8;
+/// How long an object that cannot be read stays out of merges and rewrites.
+const LEFT_ALONE: Duration = Duration::from_secs(3600);
 
 /// Why objects of a table were not merged.
 #[derive(Debug, thiserror::Error)]
@@ -84,8 +86,7 @@ impl Compactor {
     /// Groups of objects that are to be merged now.
     fn due(&self, table: &Table) -> Vec<Vec<Arc<DataObject>>> {
         let now = self.seams.clock.now();
-        let left_alone = self.left_alone.lock();
-        let may_merge = |object: &DataObject| self.catalog.is_stored(object) && !left_alone.contains(&object.path);
+        let may_merge = |object: &DataObject| self.catalog.is_stored(object) && !self.is_left_alone(object);
         // All replicas flush and upload within this time, unless an ingester was down.
         let stored_within = self.config.ingester.generation.max_age + self.config.storage.upload_max_delay;
         let rules = Rules {
@@ -185,19 +186,25 @@ impl Compactor {
         Ok(Merge { sources, merged, step, is_undoable: false })
     }
 
-    /// Merges `sources` through `sieve`. Returns `None` if a source is unreadable; later merges skip that object.
+    /// Merges `sources` through `sieve`. Returns `None` if a source is unreadable; merges skip that object for a while.
     pub(crate) async fn join<S: Sieve + 'static>(&self, sources: &[Arc<DataObject>], sieve: S) -> Result<Option<Merged<S>>, Failure> {
         let options = WriterOptions { columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
         match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, sieve).await {
             Ok(joined) => Ok(Some(joined)),
-            Err(error) if error.culprit().is_some() => {
-                self.left_alone.lock().extend(error.culprit().map(str::to_owned));
+            Err(error) => {
+                let Some(culprit) = error.culprit() else { return Err(error.into()) };
+                // Perhaps only the cached copy is damaged.
+                self.catalog.store().forget_copy(culprit).await;
+                self.left_alone.lock().insert(culprit.to_owned(), self.seams.clock.monotonic() + LEFT_ALONE);
                 self.metrics.merge_failures.inc();
                 warn!(error = chain(&error), "a data object cannot be merged and stays as it is");
                 Ok(None)
             }
-            Err(error) => Err(error.into()),
         }
+    }
+
+    pub(crate) fn is_left_alone(&self, object: &DataObject) -> bool {
+        self.left_alone.lock().get(&object.path).is_some_and(|until| self.seams.clock.monotonic() < *until)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::Compactor;
 use skald_deletes::DeletesError;
 use skald_runtime::chain;
 use skald_store::TableId;
+use std::collections::HashMap;
 use tracing::{info, warn};
 
 impl Compactor {
@@ -29,17 +30,26 @@ impl Compactor {
         let planner = Planner { catalog: &self.catalog, limits: self.limits.as_ref(), config: &self.config, in_force: &in_force };
         let newest = planner.tables().last().map(|table| table.day.range().end);
         let now = self.clock.now(&self.seams, newest).await;
-        let (held, due): (Vec<_>, Vec<_>) = planner.days(now).await.into_iter().partition(|day| matches!(day.action, Action::Keep(_)));
-        if self.metrics.held_days.set(held.len() as i64) != held.len() as i64 {
-            info!(days = held.len(), "legal holds keep days that retention would remove");
+        let mut days = planner.old_days(now).await;
+        let old = days.len();
+        self.remove_days(&days).await?;
+        // Before sizes are compared, so that expired entries push no day out.
+        self.clean_objects(now).await;
+        planner.add_excess_days(now, &HashMap::new(), &mut days).await;
+        let held = days.iter().filter(|day| matches!(day.action, Action::Keep(_))).count() as i64;
+        if self.metrics.held_days.set(held) != held {
+            info!(days = held, "legal holds keep days that retention would remove");
         }
-        for Verdict { table, rule, .. } in due {
+        self.remove_days(&days[old..]).await
+    }
+
+    async fn remove_days(&self, days: &[Verdict]) -> Result<(), DeletesError> {
+        for Verdict { table, rule, .. } in days.iter().filter(|day| day.action == Action::RemoveDay) {
             // A hold may have been placed since the plan was made.
             if self.deletes.read().await?.holds(&table.tenant, table.day.range()).is_empty() {
-                self.remove(&table, &rule).await;
+                self.remove(table, rule).await;
             }
         }
-        self.clean_objects(now).await;
         Ok(())
     }
 

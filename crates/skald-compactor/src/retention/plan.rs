@@ -8,7 +8,7 @@ use skald_model::seam::CpuPool;
 use skald_model::{Day, TenantId, Timestamp};
 use skald_store::manifest::LoadError;
 use skald_store::{Catalog, ReadError, TableId};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,64 +69,80 @@ impl Planner<'_> {
     /// Everything that retention would do at `now`, by tenant and day, plus errors for the parts it could not check. Reads manifests and
     /// footers.
     pub async fn preview(&self, now: Timestamp, pool: &dyn CpuPool) -> (Vec<Verdict>, Vec<PreviewError>) {
-        let (mut verdicts, mut errors) = (self.days(now).await, Vec::new());
-        let removed: HashSet<TableId> =
-            verdicts.iter().filter(|day| day.action == Action::RemoveDay).map(|day| day.table.clone()).collect();
+        let (mut verdicts, mut errors) = (self.old_days(now).await, Vec::new());
+        let removed = |verdicts: &[Verdict]| -> HashSet<TableId> {
+            verdicts.iter().filter(|day| day.action == Action::RemoveDay).map(|day| day.table.clone()).collect()
+        };
+        let (old, mut objects) = (removed(&verdicts), Vec::new());
         for tenant in self.catalog.tenants() {
             let periods = Arc::new(Periods::new(&self.limits.limits(&tenant), now).unwrap_or_else(|why| {
                 errors.push(PreviewError::Selector(tenant.clone(), why));
                 Periods::default()
             }));
-            for id in self.tables_of(&tenant).iter().filter(|id| !removed.contains(id)) {
+            for id in self.tables_of(&tenant).iter().filter(|id| !old.contains(id)) {
                 let removals = Removals::new(id, self.in_force, &[], periods.clone());
                 if !removals.is_nothing() {
-                    errors.extend(self.objects(id, &removals, pool, &mut verdicts).await.err());
+                    errors.extend(self.objects(id, &removals, pool, &mut objects).await.err());
                 }
             }
         }
+        let mut freed = HashMap::new();
+        objects.iter().for_each(|(object, bytes)| *freed.entry(object.table.clone()).or_default() += bytes);
+        self.add_excess_days(now, &freed, &mut verdicts).await;
+        let removed = removed(&verdicts);
+        verdicts.extend(objects.into_iter().map(|(object, _)| object).filter(|object| !removed.contains(&object.table)));
         verdicts.sort_by(|one, two| one.table.cmp(&two.table));
         (verdicts, errors)
     }
 
+    /// Adds a verdict for each object with expired entries, and an estimate of the bytes that it frees.
     async fn objects(
         &self,
         id: &TableId,
         removals: &Removals,
         pool: &dyn CpuPool,
-        verdicts: &mut Vec<Verdict>,
+        verdicts: &mut Vec<(Verdict, u64)>,
     ) -> Result<(), PreviewError> {
         let Some(table) = self.catalog.table(id).await else { return Ok(()) };
         table.problem.clone().map_or(Ok(()), Err)?;
         for object in &table.objects {
-            let (action, rule) = match removals.effect_on(self.catalog, object, pool).await? {
-                Effect::AllExpired(rule) => (Action::Drop(object.path.clone()), rule),
-                Effect::SomeExpired(rule) => (Action::Rewrite(object.path.clone()), rule),
+            let (action, rule, share) = match removals.effect_on(self.catalog, object, pool).await? {
+                Effect::AllExpired(rule) => (Action::Drop(object.path.clone()), rule, 1.0),
+                Effect::SomeExpired(rule, share) => (Action::Rewrite(object.path.clone()), rule, share),
                 Effect::MaybeDeleted | Effect::Nothing => continue,
             };
-            verdicts.push(Verdict { table: id.clone(), action, bytes: object.size, rule });
+            verdicts.push((Verdict { table: id.clone(), action, bytes: object.size, rule }, (object.size as f64 * share) as u64));
         }
         Ok(())
     }
 
-    /// The days to remove entirely, and those protected by holds. Applies age first, then each tenant's size, then total size.
-    pub(crate) async fn days(&self, now: Timestamp) -> Vec<Verdict> {
+    /// The days to remove entirely for their age, and those of them that holds protect.
+    pub(crate) async fn old_days(&self, now: Timestamp) -> Vec<Verdict> {
         let mut verdicts = Vec::new();
         for tenant in self.catalog.tenants() {
-            let (limits, tables) = (self.limits.limits(&tenant), self.tables_of(&tenant));
-            let periods = Periods::new(&limits, now).unwrap_or_default();
-            let mut of_tenant = Vec::new();
-            for id in &tables {
-                of_tenant.extend(self.by_age(id, &periods).await);
+            let periods = Periods::new(&self.limits.limits(&tenant), now).unwrap_or_default();
+            for id in &self.tables_of(&tenant) {
+                verdicts.extend(self.by_age(id, &periods).await);
             }
-            if limits.retention_size.0 > 0 {
-                self.by_size(tables, limits.retention_size, Rule::TenantSize, Day::of(now), &mut of_tenant).await;
-            }
-            verdicts.extend(of_tenant);
-        }
-        if let Some(size) = self.config.compactor.retention_size {
-            self.by_size(self.tables(), size, Rule::TotalSize, Day::of(now), &mut verdicts).await;
         }
         verdicts
+    }
+
+    /// Adds the days beyond each tenant's size, then those beyond the total size. `freed` has the bytes that days are still to lose by age.
+    pub(crate) async fn add_excess_days(&self, now: Timestamp, freed: &HashMap<TableId, u64>, verdicts: &mut Vec<Verdict>) {
+        let of_tenant = |tenant: TenantId| {
+            let size = self.limits.limits(&tenant).retention_size;
+            (size.0 > 0).then(|| (self.tables_of(&tenant), size, Rule::TenantSize(size)))
+        };
+        let in_all = self.config.compactor.retention_size.map(|size| (self.tables(), size, Rule::TotalSize(size)));
+        let limits: Vec<_> = self.catalog.tenants().into_iter().filter_map(of_tenant).chain(in_all).collect();
+        let mut decided: HashSet<TableId> = verdicts.iter().map(|day| day.table.clone()).collect();
+        for (mut tables, size, rule) in limits {
+            tables.retain(|id| !decided.contains(id));
+            let excess = self.by_size(tables, size, &rule, Day::of(now), freed).await;
+            decided.extend(excess.iter().map(|day| day.table.clone()));
+            verdicts.extend(excess);
+        }
     }
 
     async fn by_age(&self, id: &TableId, periods: &Periods) -> Option<Verdict> {
@@ -140,19 +156,20 @@ impl Planner<'_> {
     }
 
     /// Keeps the newest of `tables` that fit into `size`, and `today` in any case. Held days do not count: a hold must not push other days out.
-    async fn by_size(&self, tables: Vec<TableId>, size: ByteSize, rule: fn(ByteSize) -> Rule, today: Day, verdicts: &mut Vec<Verdict>) {
-        let decided: HashSet<TableId> = verdicts.iter().map(|day| day.table.clone()).collect();
-        let mut newer = 0;
-        for id in tables.into_iter().rev().filter(|id| !decided.contains(id)) {
+    async fn by_size(&self, tables: Vec<TableId>, size: ByteSize, rule: &Rule, today: Day, freed: &HashMap<TableId, u64>) -> Vec<Verdict> {
+        let (mut verdicts, mut newer) = (Vec::new(), 0);
+        for id in tables.into_iter().rev() {
             // Only the manifest shows which objects are live. A day whose manifest is unreadable does not count.
             let bytes = self.catalog.table(&id).await.filter(|table| table.problem.is_none()).map_or(0, |table| table.bytes());
+            let bytes = bytes.saturating_sub(freed.get(&id).copied().unwrap_or(0));
             let (holds, is_excess) = (self.in_force.holds(&id.tenant, id.day.range()), newer + bytes > size.0);
             newer += if holds.is_empty() { bytes } else { 0 };
             if is_excess && bytes > 0 && id.day < today {
                 let action = if holds.is_empty() { Action::RemoveDay } else { Action::Keep(holds) };
-                verdicts.push(Verdict { table: id, action, bytes, rule: rule(size) });
+                verdicts.push(Verdict { table: id, action, bytes, rule: rule.clone() });
             }
         }
+        verdicts
     }
 
     /// The tables of all tenants, oldest first.

@@ -30,6 +30,21 @@ fn check(server: &Server, id: &str, what: &str) {
 }
 
 #[test]
+fn a_delete_reaches_an_object_that_could_not_be_read_for_a_while() {
+    let server = Server::start(world(1));
+    server.store("a1 b2");
+    let name = server.live().remove(0);
+    let (sound, put) = (server.read(&name), |bytes| server.run(server.files().put(&name, bytes)).expect("the disk works"));
+    put(vec![0; sound.len()].into());
+    server.delete(r#"{app="a"}"#, 0, 30);
+    server.compact_after(CANCEL_HOURS);
+    assert!(server.requests()[0].processed.is_none());
+    put(sound);
+    server.settle();
+    assert_eq!(server.stored(), "b2");
+}
+
+#[test]
 fn the_power_fails_at_each_disk_operation() {
     let (server, _) = due(world(1));
     let before = server.world.disk.operations();

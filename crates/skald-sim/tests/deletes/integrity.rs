@@ -57,6 +57,34 @@ fn a_lost_manifest_shows_and_a_rebuild_repairs_it() {
 }
 
 #[test]
+fn a_day_without_its_manifest_says_so_and_keeps_its_data() {
+    for has_bucket in [false, true] {
+        let server = sealed().0.restart(|world| drop(has_bucket.then(|| add_bucket(world))));
+        server.remove(&server.names("t/2026-01-15/manifest/"));
+        let server = server.restart(|_| {});
+        server.settle();
+        let warnings = server.node.query(OWNER, ALL).expect("it answers").warnings;
+        assert!(matches!(&warnings[..], [warning] if warning.contains("manifest of table 't/2026-01-15' is missing")), "{warnings:?}");
+        assert_eq!(server.fsck(false).shown(), "a1 a2 a25 a49");
+    }
+}
+
+#[test]
+fn a_merged_object_outlasts_the_return_of_an_older_manifest() {
+    let (server, _) = sealed();
+    let old = server.names("t/2026-01-15/manifest/").pop().expect("the day is merged");
+    let bytes = server.read(&old);
+    server.store("a3");
+    server.settle();
+    server.remove(&server.names("t/2026-01-15/manifest/"));
+    server.run(server.files().put(&old, bytes)).expect("the disk works");
+    let server = server.restart(|_| {});
+    server.store("a4");
+    server.settle();
+    assert_eq!(server.stored(), "a1 a2 a3 a4 a25 a49");
+}
+
+#[test]
 fn a_deleted_object_that_is_put_back_is_named() {
     let (server, live) = sealed();
     let bytes = server.read(&live[1]);

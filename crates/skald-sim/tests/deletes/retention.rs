@@ -79,6 +79,32 @@ fn a_tenant_over_its_size_loses_its_oldest_days_but_no_held_one() {
 }
 
 #[test]
+fn expired_entries_push_no_day_over_the_size() {
+    let server = keeping(0, &[("s", 1)]);
+    server.store("a1");
+    let noise: Vec<String> = (0..2000u64).map(|line| format!("{:x}", line.wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect();
+    let noise: Vec<(i64, &str)> = noise.iter().map(|line| (at(24).0, line.as_str())).collect();
+    server.node.push(OWNER, &labels(&[("app", "s")]), &noise).expect("acknowledged");
+    server.store("a25");
+    let days = server.node.catalog.days(&tenant(OWNER));
+    let server = server.restart(|world| world.limits.retention_size = ByteSize(days[1].1 / 2));
+    assert!(matches!(&preview(&server)[..], [(Action::Rewrite(_), _)]), "{:?}", preview(&server));
+    server.run(server.compactor.apply_retention());
+    assert_eq!(server.shown(), "a1 a25");
+}
+
+#[test]
+fn old_logs_in_a_new_store_do_not_set_the_clock_of_retention_back() {
+    let mut world = world(1);
+    world.limits.retention_period = 24 * HOUR;
+    world.clock.advance(100 * HOUR);
+    let server = Server::start(world);
+    server.store("a1");
+    server.compact_after(0);
+    assert_eq!(server.shown(), "");
+}
+
+#[test]
 fn a_hold_keeps_exactly_its_range() {
     let server = keeping(2, &[]);
     server.store("a1 a2 a3 a4 a25");

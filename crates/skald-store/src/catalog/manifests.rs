@@ -89,6 +89,7 @@ impl Catalog {
         let (followed, is_known, remembered) = self.with_slot(id, state).unwrap_or_default();
         // In a bucket, others may have published since.
         let mut newest = remembered.filter(|_| self.own_disks.is_none());
+        let mut was_missed = false;
         for _ in 0..LISTINGS_MAX {
             if newest.is_none() {
                 let listed = manifest::list_table(self.store.as_ref(), id).await?;
@@ -97,7 +98,14 @@ impl Catalog {
                 if found.map_or(0, |(number, _)| number) < followed && self.has_manifest(id, followed).await? {
                     continue;
                 }
+                let is_missed = listed.lacks_manifest(self.store.as_ref(), id).await;
                 (newest, *listing) = (found, Some(listed));
+                match (is_missed, std::mem::replace(&mut was_missed, is_missed)) {
+                    // The first manifest may have been published since the listing.
+                    (true, false) => continue,
+                    (true, true) => return Err(LoadError::Missing(id.clone())),
+                    (false, _) => {}
+                }
             }
             let Some((number, size)) = newest.take() else { return Ok(Newest::Read(None)) };
             if is_known && number == followed && remembered == Some((number, size)) {

@@ -116,8 +116,9 @@ impl Slot {
     pub(super) fn listed(id: TableId, listing: Listing, mut object: impl FnMut(ObjectName, u64) -> Arc<DataObject>) -> Self {
         let mut slot = Slot::new(id);
         slot.files = stored_files(&listing);
-        if let Some(newest) = listing.manifests.values().next_back() {
-            let is_fresh = |modified: Timestamp| modified.plus(BUILDING_MAX) > newest.modified;
+        if listing.needs_manifest() {
+            let newest = listing.manifests.values().next_back();
+            let is_fresh = |modified: Timestamp| newest.is_none_or(|newest| modified.plus(BUILDING_MAX) > newest.modified);
             let mut fresh = Fresh::default();
             listing.incoming.iter().filter(|(_, meta)| is_fresh(meta.modified)).for_each(|(_, meta)| fresh.add(meta.size));
             slot.manifest = ManifestState::Unread(fresh);

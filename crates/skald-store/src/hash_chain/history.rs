@@ -46,6 +46,11 @@ impl History {
         self.objects.get(name)?.sha256
     }
 
+    /// Names of the objects that were not removed.
+    pub fn live(&self) -> impl Iterator<Item = &String> {
+        self.objects.iter().filter(|(_, known)| known.is_live).map(|(name, _)| name)
+    }
+
     /// The objects removed for `reason`, with the time of removal.
     pub fn removed_by(&self, reason: Reason) -> impl Iterator<Item = (&String, Timestamp)> {
         self.objects.iter().filter(move |(_, known)| !known.is_live && known.reason == reason).map(|(name, known)| (name, known.since))

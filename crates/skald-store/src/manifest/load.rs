@@ -2,6 +2,7 @@
 
 use super::text::BYTES_MAX;
 use super::{Content, Manifest, ManifestError, NamedFile};
+use crate::hash_chain::{self, History};
 use crate::{ManifestName, ObjectMeta, ObjectName, ObjectStore, Origin, StoreError, TableFile, TableId};
 use skald_model::ErrorKind;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -61,6 +62,9 @@ pub enum LoadError {
     /// On every attempt, the newest manifest vanished before it was read.
     #[error("the newest manifest of table '{0}' was gone each time that it was read")]
     Vanishing(TableId),
+    /// There is no manifest, although the hash chain knows of one.
+    #[error("the manifest of table '{0}' is missing; skald fsck --rebuild makes a new one")]
+    Missing(TableId),
 }
 
 impl LoadError {
@@ -69,6 +73,7 @@ impl LoadError {
             Self::List { source, .. } | Self::Read { source, .. } => source.kind(),
             Self::Damaged { source, .. } => source.kind(),
             Self::Vanishing(_) => ErrorKind::Unavailable,
+            Self::Missing(_) => ErrorKind::Corrupt,
         }
     }
 }
@@ -84,6 +89,21 @@ impl Listing {
             }
         }
         listing
+    }
+
+    /// Whether only a manifest can say which of its objects are live.
+    pub(crate) fn needs_manifest(&self) -> bool {
+        !self.manifests.is_empty() || !self.merged.is_empty()
+    }
+
+    /// Whether it has no manifest, but a merged object that the hash chain has as live. Other merged objects are left over from a failed
+    /// merge or a removed day.
+    pub async fn lacks_manifest(&self, store: &dyn ObjectStore, table: &TableId) -> bool {
+        if !self.manifests.is_empty() || self.merged.is_empty() {
+            return false;
+        }
+        let history = hash_chain::read(store, table).await.map(|chain| History::of(&chain, &[])).unwrap_or_default();
+        self.merged.iter().any(|(_, meta)| history.objects.get(&meta.name).is_some_and(|known| known.is_live))
     }
 
     /// Adds a file of the table under its name.
