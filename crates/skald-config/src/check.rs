@@ -87,8 +87,15 @@ fn check_value(kind: &Kind, value: &Value, path: &mut Vec<String>, found: &mut d
     match (kind, value) {
         (Kind::Section { keys, .. }, Value::Dict(_, dict)) => check_section(&keys(), dict, path, found),
         (Kind::Section { .. }, other) => found(path, other, format!("expected a section of keys, found {}", shown(other))),
-        (Kind::Value { accepts, .. }, value) if accepts(value) => {}
-        (Kind::Value { expected, .. }, other) => found(path, other, format!("expected {expected}, found {}", shown(other))),
+        (Kind::Value { expected, read }, value) => {
+            let Err(error) = read(value) else { return };
+            let fault = match (error.path.last(), &error.kind) {
+                (_, figment::error::Kind::UnknownField(name, _)) => format!("the unknown key '{name}'"),
+                (Some(name), why) if name.parse::<usize>().is_err() => format!("a wrong '{name}': {why}"),
+                _ => shown(value),
+            };
+            found(path, value, format!("expected {expected}, found {fault}"));
+        }
     }
 }
 

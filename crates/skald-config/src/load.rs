@@ -172,7 +172,7 @@ fn accepts(keys: &[Key], path: &str, value: &Value) -> bool {
     let (name, rest) = path.split_once('.').map_or((path, None), |(name, rest)| (name, Some(rest)));
     keys.iter().find(|key| key.name == name).is_some_and(|key| match (key.kind, rest) {
         (Kind::Section { keys, .. }, Some(rest)) => accepts(&keys(), rest, value),
-        (Kind::Value { accepts, .. }, None) => accepts(value),
+        (Kind::Value { read, .. }, None) => read(value).is_ok(),
         _ => false,
     })
 }

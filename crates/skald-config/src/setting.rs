@@ -21,12 +21,12 @@ pub(crate) enum Kind {
     /// More keys.
     Section { doc: &'static str, keys: fn() -> Vec<Key> },
     /// One value.
-    Value { expected: &'static str, accepts: fn(&Value) -> bool },
+    Value { expected: &'static str, read: fn(&Value) -> Result<(), Box<figment::Error>> },
 }
 
 impl Kind {
     pub(crate) fn value<T: Setting>(expected: &'static str) -> Kind {
-        Kind::Value { expected, accepts: |value| value.deserialize::<Read<T>>().is_ok() }
+        Kind::Value { expected, read: |value| value.deserialize::<Read<T>>().map(drop).map_err(Box::new) }
     }
 }
 

@@ -125,6 +125,10 @@ fn every_wrong_key_and_value_is_refused_with_its_place() {
         ],
     );
     refused("server: 5", &["/etc/skald.yaml:1:9: server: expected a section of keys, found 5"]);
+    let rules = "/etc/skald.yaml:1:35: limits_config.retention_stream: expected a list of rules with selector, priority and period, found";
+    refused("limits_config: {retention_stream: [{priorty: 1}]}", &[&format!("{rules} the unknown key 'priorty'")]);
+    let wrong = format!("{rules} a wrong 'priority': invalid type: found string \"high\", expected i64");
+    refused("limits_config: {retention_stream: [{priority: high}]}", &[&wrong]);
     refused("storage: {data_dir: [a]}", &["/etc/skald.yaml:1:21: storage.data_dir: expected a path, found a list"]);
     refused("- a", &["/etc/skald.yaml:1:1: expected keys and values"]);
 }
