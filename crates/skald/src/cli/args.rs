@@ -328,7 +328,8 @@ pub struct TimeArgs {
 /// Arguments of `push`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Each line of a file becomes one entry, without its newline; a carriage return stays. Without --parse-time each line gets the \
+Each line of a file becomes one entry, without its newline; a carriage return stays. Files are UTF-8, or UTF-16 with a byte order mark. \
+Without --parse-time each line gets the \
 time at which it is read, made unique within the run. With --label the entries have exactly those labels; without, \
 they have job=\"skald-push\" and, from a file, filename=\"FILE\".\n\nLines from standard input are sent before waiting for more. \
 Batches that get 429 or 5xx are retried unchanged. A batch rejected with 400 or 413 is reported, the rest is \
@@ -340,7 +341,8 @@ pub struct PushArgs {
     /// Label of the entries; repeatable.
     #[arg(short, long, value_name = "NAME=VALUE")]
     pub label: Vec<String>,
-    /// Parse the timestamp at the start of each line. A line without one follows the previous line.
+    /// Parse the timestamp at the start of each line. A line without one follows the previous line. Zone names other than UTC and GMT
+    /// are not read: set --timezone.
     #[arg(long)]
     pub parse_time: bool,
     /// Maximum line bytes per request.

@@ -53,7 +53,9 @@ pub enum CliError {
         source: ClientError,
     },
     /// More entries share one timestamp than fit in a page.
-    #[error("all {batch} entries of a batch are at {at} ns: paging cannot get past them, use a larger --batch")]
+    #[error(
+        "all {batch} entries of a batch are at {at} ns: paging cannot get past them, use a larger --batch, within the server's max_entries_limit_per_query"
+    )]
     BatchTooSmall {
         /// The page size.
         batch: usize,

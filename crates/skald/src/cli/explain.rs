@@ -4,6 +4,7 @@ use super::args::{Cli, OutputMode};
 use super::client::{Client, ClientError};
 use super::console::Console;
 use super::error::CliError;
+use super::lookup::show_warnings;
 use super::size::human_bytes;
 use serde_json::Value;
 use std::fmt::Write;
@@ -29,9 +30,7 @@ pub fn run(
         Err(source @ ClientError::Refused { status: 400, .. }) => return Err(CliError::Query { query: query.to_owned(), source }),
         Err(error) => return Err(error.into()),
     };
-    for warning in answer["warnings"].as_array().into_iter().flatten() {
-        console.notice(&format!("warning of the server: {}", warning.as_str().unwrap_or_default()));
-    }
+    show_warnings(&answer, console);
     let plan = &answer["data"]["plan"];
     match cli.output.output {
         OutputMode::Jsonl => console.data(&format!("{plan}\n")),

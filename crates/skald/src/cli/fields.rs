@@ -6,7 +6,7 @@ use super::client::{self, Client};
 use super::console::Console;
 use super::entries::is_colored;
 use super::error::CliError;
-use super::lookup::{rejected, span};
+use super::lookup::{rejected, show_warnings, span};
 use super::query::seconds;
 use serde::Deserialize;
 
@@ -42,6 +42,7 @@ pub fn run(client: &Client, args: &DetectedFieldsArgs, cli: &Cli, console: &mut 
     parameters.extend([("query", args.query.clone()), ("start", start)]);
     parameters.extend(step.map(|step| ("step", step)));
     let answer = client.get(&path, &parameters, console).map_err(|error| rejected(error, &args.query))?;
+    show_warnings(&answer, console);
     if cli.output.output == OutputMode::Raw {
         return console.data(&format!("{answer}\n"));
     }

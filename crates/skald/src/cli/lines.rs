@@ -1,8 +1,28 @@
+use encoding_rs_io::DecodeReaderBytes;
 use std::borrow::Cow;
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, BufReader, Read};
 
 /// Longest line that is sent, in bytes. Servers refuse far shorter ones; this bounds memory.
 pub const LINE_LEN_MAX: usize = 16 << 20;
+
+/// Buffers `input` as UTF-8. A byte order mark selects the encoding and is left out.
+///
+/// # Errors
+/// Read errors, and compressed input.
+pub fn as_text(input: Box<dyn Read + Send>, capacity: usize) -> io::Result<BufReader<Box<dyn Read + Send>>> {
+    let mut lines = Lines::new(BufReader::with_capacity(capacity, input));
+    let compressed = |tool| Err(io::Error::other(format!("it is compressed; pipe it through {tool}")));
+    match lines.peek()? {
+        [0xef, 0xbb, 0xbf, ..] => lines.reader.consume(3),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => return as_text(Box::new(DecodeReaderBytes::new(lines.reader)), capacity),
+        [0x1f, 0x8b, ..] => return compressed("zcat"),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => return compressed("zstdcat"),
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => return compressed("xzcat"),
+        [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..] => return compressed("bzcat"),
+        _ => {}
+    }
+    Ok(lines.reader)
+}
 
 /// Splits a reader's input into lines.
 pub struct Lines<R> {

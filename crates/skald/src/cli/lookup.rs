@@ -39,6 +39,7 @@ pub fn labels(client: &Client, args: &LabelsArgs, cli: &Cli, console: &mut Conso
     };
     let (start, end) = span(&args.time, cli, console)?;
     let answer = client.get(&path, &[("end", end), ("start", start)], console)?;
+    show_warnings(&answer, console);
     let found = answer::read::<ListAnswer<String>>(answer)?.data.unwrap_or_default();
     found.iter().try_for_each(|name| console.data(&format!("{name}\n")))
 }
@@ -51,6 +52,7 @@ pub fn series(client: &Client, args: &SeriesArgs, cli: &Cli, console: &mut Conso
     let (start, end) = span(&args.time, cli, console)?;
     let parameters = [("end", end), ("match", args.matcher.clone()), ("start", start)];
     let answer = client.get("/loki/api/v1/series", &parameters, console).map_err(|error| rejected(error, &args.matcher))?;
+    show_warnings(&answer, console);
     let found = answer::read::<ListAnswer<BTreeMap<String, String>>>(answer)?.data.unwrap_or_default();
     let mut found = found.iter().map(label_set).collect::<Result<Vec<Labels>, ClientError>>()?;
     found.sort();
@@ -87,6 +89,7 @@ pub fn stats(client: &Client, args: &StatsArgs, cli: &Cli, console: &mut Console
     let (start, end) = span(&args.time, cli, console)?;
     let parameters = [("end", end), ("query", args.selector.clone()), ("start", start)];
     let answer = client.get("/loki/api/v1/index/stats", &parameters, console).map_err(|error| rejected(error, &args.selector))?;
+    show_warnings(&answer, console);
     let StatsAnswer { streams, chunks, bytes, entries } = answer::read(answer)?;
     let (on, off) = if is_colored(cli.output.color, console) { ("\x1b[34m", "\x1b[0m") } else { ("", "") };
     let bytes = human_bytes(bytes).replace(' ', "");
@@ -102,6 +105,13 @@ pub fn stats(client: &Client, args: &StatsArgs, cli: &Cli, console: &mut Console
 pub fn span(args: &TimeArgs, cli: &Cli, console: &Console) -> Result<(String, String), CliError> {
     let range = time::range(args, console.clock.now(), &time::zone(cli.output.timezone))?;
     Ok((epoch_nanos(range.start), epoch_nanos(range.end)))
+}
+
+/// Prints what the server says is missing from an answer.
+pub fn show_warnings(answer: &serde_json::Value, console: &mut Console) {
+    for warning in answer["warnings"].as_array().into_iter().flatten() {
+        console.notice(&format!("warning of the server: {}", warning.as_str().unwrap_or_default()));
+    }
 }
 
 /// Attaches `query` to the server's error.

@@ -41,6 +41,9 @@ pub fn run(args: &RetentionArgs, console: &mut Console) -> Result<u8, CliError> 
     let (mut verdicts, errors) = stored::read(&args.place, async |Stored { config, store, seams, metrics }| {
         let limits = Overrides::load(&config, seams.disk.clone())?;
         let catalog = crate::fsck::open_catalog(store.clone(), &metrics).await?;
+        if let Some(tenant) = args.tenant.as_ref().filter(|tenant| !catalog.tenants().contains(tenant)) {
+            return Err(format!("tenant '{tenant}' has no flushed data").into());
+        }
         let in_force = Deletes::new(store, seams.clone(), Arc::new(NoOtherProcess)).read().await?;
         let planner = Planner { catalog: &catalog, limits: limits.as_ref(), config: &config, in_force: &in_force };
         Ok(planner.preview(at, seams.cpu.as_ref()).await)

@@ -237,6 +237,31 @@ fn push_stops_where_the_rest_would_be_refused_too() {
 }
 
 #[test]
+fn push_gets_past_any_number_of_old_lines() {
+    let server = FakeServer::start(|seen, _| match entries(seen)[0].1.as_str() {
+        "old" => Reply::new(400, "entry too far behind, entry timestamp is: 1, oldest acceptable timestamp is: 2\n"),
+        _ => Reply::new(204, ""),
+    });
+    let ran = run(&server.address, &["push", "-", "--batch-lines=1"], ("old\n".repeat(12) + "new").leak().as_bytes());
+    assert_eq!((ran.code, ran.err.contains("sent 1 line,")), (3, true), "{}", ran.err);
+}
+
+#[test]
+fn push_knows_byte_order_marks_and_refuses_compressed_files() {
+    let text = "\u{feff}1700000000 é\n1700000009 b\n";
+    let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+    for bytes in [text.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+        let server = FakeServer::start(|_, _| Reply::new(204, ""));
+        assert_eq!(run(&server.address, &["push", "-", "--parse-time"], bytes.leak()).code, 0);
+        let got: Vec<_> = server.seen().iter().flat_map(entries).map(|(at, line)| format!("{} {line}", at + NOW)).collect();
+        assert_eq!(got, ["1700000000000000000 1700000000 é", "1700000009000000000 1700000009 b"]);
+    }
+    let server = FakeServer::start(|_, _| Reply::new(204, ""));
+    let ran = run(&server.address, &["push", "-"], b"\x1f\x8b\x08\0\n");
+    assert_eq!((ran.code, server.seen().len(), ran.err.contains("it is compressed; pipe it through zcat")), (1, 0, true), "{}", ran.err);
+}
+
+#[test]
 fn push_reads_what_it_can() {
     let server = FakeServer::start(|_, _| Reply::new(204, ""));
     let dir = tempfile::tempdir().expect("a directory");
@@ -438,6 +463,15 @@ fn labels_series_and_stats_print_one_thing_a_line() {
     let (ran, seen) = query(&["stats", "{a=\"b\"}"], r#"{"streams":2,"chunks":3,"bytes":4200000,"entries":5}"#);
     assert_eq!(ran.out, "{\n  streams: 2\n  chunks: 3\n  bytes: 4.2MB\n  entries: 5\n}\n");
     assert_eq!((seen[0].path.as_str(), seen[0].parameter("query")), ("/loki/api/v1/index/stats", "{a=\"b\"}"));
+}
+
+#[test]
+fn lists_and_statistics_say_what_is_missing() {
+    let answer = r#"{"warnings":["a day is missing"],"streams":0,"chunks":0,"bytes":0,"entries":0}"#;
+    for args in [&["labels"][..], &["series", "{}"], &["stats", r#"{a="b"}"#], &["detected-fields", r#"{a="b"}"#]] {
+        let ran = run(&FakeServer::start(move |_, _| Reply::new(200, answer)).address, args, b"");
+        assert!(ran.err.contains("warning of the server: a day is missing"), "{args:?}: {}", ran.err);
+    }
 }
 
 #[test]

@@ -72,7 +72,7 @@ impl<'a> Text<'a> {
         (nanos, Text(&digits.0[len..]))
     }
 
-    /// A time zone, after an optional space: `Z`, `UTC`, `GMT`, `+07:00`, `-0700`.
+    /// A time zone, after an optional space: `Z`, `UTC`, `GMT`, `+07:00`, `-0700`, `-05`.
     fn offset(self) -> Option<Offset> {
         let text = self.byte(b' ').unwrap_or(self);
         if let Some((_, rest)) = text.word(&["Z", "UTC", "GMT"]) {
@@ -83,7 +83,8 @@ impl<'a> Text<'a> {
             None => (-1, text.byte(b'-')?),
         };
         let (hours, rest) = text.digits(2)?;
-        let (minutes, rest) = rest.byte(b':').unwrap_or(rest).digits(2)?;
+        let whole_hours = (hours <= 14 && matches!(rest.0, [] | [b' ' | b']' | b':' | b',', ..])).then_some((0, rest));
+        let (minutes, rest) = rest.byte(b':').unwrap_or(rest).digits(2).or(whole_hours)?;
         let valid = rest.is_end() && minutes < 60;
         valid.then(|| Offset::from_seconds((sign * (hours * 3600 + minutes * 60)) as i32).ok()).flatten()
     }

@@ -9,7 +9,7 @@ use super::args::{Cli, PushArgs};
 use super::client::Client;
 use super::console::{Console, open_file};
 use super::error::CliError;
-use super::lines::{LINE_LEN_MAX, Line, Lines};
+use super::lines::{LINE_LEN_MAX, Line, Lines, as_text};
 use super::progress::Progress;
 use super::size::human_bytes;
 use super::time;
@@ -17,7 +17,7 @@ use batch::Batch;
 use sender::Sender;
 use skald_model::Labels;
 use stamp::Stamper;
-use std::io::{BufReader, Read};
+use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
@@ -91,12 +91,18 @@ impl Run<'_> {
             },
         };
         let labels = labels.cloned().unwrap_or_else(|| default_labels(path, is_stdin));
-        let mut lines = Lines::new(BufReader::with_capacity(READ_LEN, input));
+        let begun = as_text(input, READ_LEN).map(Lines::new).and_then(|mut lines| {
+            self.stamper.begin_file(lines.peek()?, console.clock.now());
+            Ok(lines)
+        });
+        let mut lines = match begun {
+            Ok(lines) => lines,
+            Err(error) => {
+                self.tell_unreadable(path, &error, console);
+                return Ok(());
+            }
+        };
         let mut batch = Batch::new(&labels);
-        if let Err(error) = lines.peek().map(|bytes| self.stamper.begin_file(bytes, console.clock.now())) {
-            self.tell_unreadable(path, &error, console);
-            return Ok(());
-        }
         let may_wait = is_stdin || regular_len(path).is_none();
         loop {
             // A read from a pipe may block for a long time, so send the pending lines first.

@@ -54,7 +54,7 @@ impl<'a> Sender<'a> {
             return Ok(true);
         };
         progress.aside(|| console.notice(&refusal.to_string()));
-        let Some(probe) = request.shortest_entry(PROBE_LEN_MAX) else { return Ok(false) };
+        let Some(probe) = request.shortest_entry(PROBE_LEN_MAX).filter(|_| !is_too_old(&refusal)) else { return Ok(false) };
         self.refusals += 1;
         if self.refusals < REFUSALS_MAX {
             return Ok(false);
@@ -117,6 +117,11 @@ impl<'a> Sender<'a> {
             ClientError::Transport { .. } => Next::Stop,
         }
     }
+}
+
+/// Whether entries were refused for their age. Later lines of a file are newer.
+fn is_too_old(error: &ClientError) -> bool {
+    error.to_string().contains("oldest acceptable timestamp is")
 }
 
 fn is_limited(error: &ClientError) -> bool {

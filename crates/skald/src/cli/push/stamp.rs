@@ -4,8 +4,8 @@ use skald_model::Timestamp;
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-/// How many distinct times are remembered.
-const TIMES_MAX: usize = 4096;
+/// How many distinct times are remembered: the seconds of ten days. An equal line at a forgotten time is a duplicate to the server.
+const TIMES_MAX: usize = 900_000;
 
 /// Assigns a timestamp to each line.
 pub struct Stamper {
@@ -105,10 +105,16 @@ mod tests {
     }
 
     #[test]
+    fn a_second_file_of_the_same_hours_gets_times_of_its_own() {
+        let file: String = (0..5000).map(|second| format!("{} ok\n", 1_700_000_000 + second)).collect();
+        assert_eq!(stamps(true, &file.repeat(2), 0).into_iter().collect::<std::collections::HashSet<_>>().len(), 10_000);
+    }
+
+    #[test]
     fn memory_is_bounded() {
         let mut stamper = Stamper::new(true, TimeZone::UTC);
-        for second in 0..3 * TIMES_MAX {
-            stamper.stamp(&format!("{} x", 1_700_000_000 + second), Timestamp(0));
+        for second in 0..TIMES_MAX as i64 + 10 {
+            stamper.after(Timestamp(second * 1_000_000_000));
         }
         assert_eq!((stamper.next.len(), stamper.order.len()), (TIMES_MAX, TIMES_MAX));
     }
