@@ -92,7 +92,12 @@ fn summary(days: &BTreeMap<Day, DayReport>) -> String {
         }
         (findings, _) => counted(findings, "problem"),
     };
-    format!("verified {} of {}: {verdict}\n", counted(sum(|day| day.objects), "object"), counted(days.len(), "day"))
+    // Their hashes come from manifests.
+    let but = match sum(|day| usize::from(day.objects > 0 && day.head.is_none())) {
+        0 => String::new(),
+        days => format!("; but the hash chain of {} is missing or not written yet, so a loss may not show", counted(days, "day")),
+    };
+    format!("verified {} of {}: {verdict}{but}\n", counted(sum(|day| day.objects), "object"), counted(days.len(), "day"))
 }
 
 fn read_anchor(path: &Path, tenant: &TenantId) -> Result<Vec<Head>, CliError> {
@@ -112,4 +117,15 @@ fn write_anchor(path: &Path, tenant: &TenantId, heads: impl Iterator<Item = Head
     let text = format!("{ANCHOR_HEADER} {tenant}\n{}", lines.into_values().collect::<String>());
     let written = skald_store::replace_file(&StdDisk, &Path::new(".").join(path), text.as_bytes());
     written.map_err(|error| CliError::Store(format!("write {}: {}", path.display(), chain(&error))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_without_a_chain_is_not_vouched_for() {
+        let said = summary(&[(Day(0), DayReport { objects: 1, ..DayReport::default() })].into());
+        assert!(said.contains("but the hash chain of 1 day is missing"), "{said}");
+    }
 }
