@@ -1,6 +1,9 @@
 //! Reads the systemd journal through the host's `journalctl`.
 //!
 //! The saved position is the cursor of the last entry that no stage holds. Reading resumes after it when the agent or journalctl restarts.
+//!
+//! Following shows only the newest boot. A directory is followed with flags that lift this. For the machine's own journal they would add the
+//! journals of other machines, so it is first read to its end and then followed.
 
 mod config;
 mod entry;
@@ -19,9 +22,11 @@ use crate::source::{Source, SourceStatus};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use reader::{Reader, TooLong};
+use skald_model::Timestamp;
 use skald_model::seam::{Clock, Seams, Spawner};
 use skald_pipeline::{Entry, LabelSet};
 use std::path::PathBuf;
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -56,14 +61,17 @@ impl JournalSource {
         metrics: JournalMetrics,
         seams: &Seams,
     ) -> Result<Self, ReaderError> {
-        let query = JournalQuery {
-            program,
-            directory: Some(PathBuf::from(&config.path)).filter(|path| !path.as_os_str().is_empty()),
-            terms: config.terms().map(str::to_owned).collect(),
-            follow: true,
-        };
+        let directory = Some(PathBuf::from(&config.path)).filter(|path| !path.as_os_str().is_empty());
+        let (follow, terms) = (directory.is_some(), config.terms().map(str::to_owned).collect());
+        let query = JournalQuery { program, directory, terms, follow, all_boots: follow };
+        let oldest = seams.clock.now().minus(config.max_age.0);
+        // A cursor without a timestamp is used as is.
+        let is_too_old = resume.as_deref().and_then(cursor_time).is_some_and(|time| time < oldest);
+        if is_too_old {
+            warn!(job, "the saved place in the journal is older than max_age, skipping the entries that are too");
+        }
         let labels = label_set(&config.labels);
-        let cursor = Arc::new(Mutex::new(resume));
+        let cursor = Arc::new(Mutex::new(resume.filter(|_| !is_too_old)));
         let (path, tasks) = (config.path.clone(), Tasks::new(&seams.spawner, &seams.clock));
         let follower = Follower {
             job: job.to_owned(),
@@ -74,6 +82,7 @@ impl JournalSource {
             spawner: Arc::clone(&seams.spawner),
             config,
             query,
+            oldest,
             metrics,
         };
         let reader = follower.begin()?;
@@ -102,6 +111,8 @@ struct Follower {
     job: String,
     config: JournalConfig,
     query: JournalQuery,
+    /// Where reading begins without a cursor.
+    oldest: Timestamp,
     labels: LabelSet,
     sink: EntrySink,
     cursor: Arc<Mutex<Option<String>>>,
@@ -110,51 +121,63 @@ struct Follower {
     spawner: Arc<dyn Spawner>,
 }
 
+/// Why a run of journalctl is over.
+enum End {
+    Stopping,
+    /// It was not asked to follow, and has printed all there is.
+    CaughtUp,
+    Failed {
+        taken: u64,
+    },
+}
+
 impl Follower {
     async fn run(mut self, reader: Reader, stop: Stop) {
         let mut reader = Some(reader);
         let mut pause = RESTART_PAUSE;
         loop {
-            if let Some(reader) = reader.take() {
-                let Some(taken) = self.follow(reader, &stop).await else { break };
-                pause = if taken > 0 { RESTART_PAUSE } else { pause };
+            let end = match reader.take() {
+                Some(reader) => self.follow(reader, &stop).await,
+                None => End::Failed { taken: 0 },
+            };
+            match end {
+                End::Stopping => break,
+                End::CaughtUp => self.query.follow = true,
+                End::Failed { taken } => {
+                    pause = if taken > 0 { RESTART_PAUSE } else { pause };
+                    if !self.wait(pause, &stop).await {
+                        break;
+                    }
+                    pause = (2 * pause).min(RESTART_PAUSE_MAX);
+                    self.metrics.restarts.inc();
+                }
             }
-            if !self.wait(pause, &stop).await {
-                break;
-            }
-            pause = (2 * pause).min(RESTART_PAUSE_MAX);
-            self.metrics.restarts.inc();
             reader = self.begin().inspect_err(|error| warn!(job = self.job, %error, "journalctl not started")).ok();
         }
         self.sink.flush().await;
     }
 
-    /// Starts journalctl after the last processed entry.
+    /// Starts journalctl at the last processed entry.
     fn begin(&self) -> Result<Reader, ReaderError> {
-        let oldest = self.clock.now().minus(self.config.max_age.0);
-        let from = match &*self.cursor.lock() {
-            // A cursor without a timestamp is used as is.
-            Some(cursor) if cursor_time(cursor).is_none_or(|time| time >= oldest) => StartAt::Behind(cursor.clone()),
-            _ => StartAt::Since(oldest),
-        };
-        Reader::start(&self.query, &from, &*self.spawner)
+        let from = self.cursor.lock().clone().map_or(StartAt::Since(self.oldest), StartAt::Cursor);
+        Reader::start(&self.job, &self.query, &from, &*self.spawner)
     }
 
-    /// Processes entries until journalctl exits. Returns their number, or `None` if the source is stopping.
-    async fn follow(&mut self, mut reader: Reader, stop: &Stop) -> Option<u64> {
+    /// Processes entries until journalctl exits.
+    async fn follow(&mut self, mut reader: Reader, stop: &Stop) -> End {
         let mut taken = 0;
         loop {
             let line = tokio::select! {
                 line = reader.next() => line,
                 () = self.sink.tick_when_due() => continue,
-                () = stop.told() => return None,
+                () = stop.told() => return End::Stopping,
             };
             match line {
                 Some(Ok(line)) => {
                     tokio::select! {
-                        () = self.take(&line) => taken += 1,
+                        is_new = self.take(&line) => taken += u64::from(is_new),
                         // The final flush offers what is left in the sink, and only then its cursor.
-                        () = stop.told() => return None,
+                        () = stop.told() => return End::Stopping,
                     }
                 }
                 Some(Err(TooLong(bytes))) => {
@@ -165,31 +188,39 @@ impl Follower {
             }
         }
         let (status, said) = reader.end().await;
+        if !self.query.follow && status.as_ref().is_ok_and(ExitStatus::success) {
+            return End::CaughtUp;
+        }
         let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
         warn!(job = self.job, status, said, "journalctl ended, starting it again");
         if taken == 0 {
-            self.forget_refused_cursor(&said);
+            self.drop_what_was_refused(&said);
         }
-        Some(taken)
+        End::Failed { taken }
     }
 
-    /// Drops a cursor that journalctl rejected, because every restart would fail on it.
-    fn forget_refused_cursor(&self, said: &str) {
-        let mut cursor = self.cursor.lock();
-        if said.contains("cursor") && cursor.is_some() {
+    /// Drops an argument that journalctl rejected, because every restart would fail on it.
+    fn drop_what_was_refused(&mut self, said: &str) {
+        // Versions that do not know `--boot=all` follow all boots anyway.
+        self.query.all_boots &= !said.contains("boot descriptor");
+        if said.contains("cursor") && self.cursor.lock().take().is_some() {
             warn!(job = self.job, "the saved place is refused, reading from max_age on");
-            *cursor = None;
         }
     }
 
-    async fn take(&mut self, line: &[u8]) {
+    /// Returns whether the line is an entry that was not processed before.
+    async fn take(&mut self, line: &[u8]) -> bool {
         let mut read = match JournalEntry::read(line) {
             Ok(read) => read,
             Err(error) => {
                 debug!(job = self.job, %error, "line of journalctl that is no entry");
-                return self.metrics.error("malformed");
+                self.metrics.error("malformed");
+                return false;
             }
         };
+        if self.cursor.lock().as_ref() == Some(&read.cursor) {
+            return false;
+        }
         let labels = self.sink.relabel(read.labels(&self.labels));
         let entry = match (labels, read.line(self.config.json)) {
             (_, None) => {
@@ -210,6 +241,7 @@ impl Follower {
         self.sink.take(entry, Some((&self.job, read.cursor)));
         self.sink.settle().await;
         self.sink.rest().await;
+        true
     }
 
     /// Sleeps while releasing held entries at their deadlines. Returns false if the source is stopping.

@@ -10,13 +10,16 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
+use tracing::warn;
 
 /// Maximum size of an entry as JSON, where each byte of unprintable data takes four.
 const ENTRY_BYTES_MAX: usize = 16 << 20;
 /// Lines that wait to be taken.
 const QUEUE_LEN: usize = 64;
-/// Maximum bytes kept of journalctl's error output.
+/// Maximum length of a line of journalctl's error output.
 const COMPLAINT_BYTES_MAX: usize = 4 << 10;
+/// So many of those lines are logged for each run of journalctl.
+const COMPLAINTS_MAX: usize = 20;
 
 /// Why the journal cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -57,13 +60,15 @@ pub struct JournalQuery {
     pub terms: Vec<String>,
     /// Whether to wait for new entries instead of stopping at the end.
     pub follow: bool,
+    /// Whether to follow all boots and machines. Since systemd 250, `--follow` alone shows only the newest boot.
+    pub all_boots: bool,
 }
 
 /// Where to begin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StartAt {
-    /// After this cursor.
-    Behind(String),
+    /// At this cursor, or after it if its entry is gone. `--after-cursor` would skip an entry even then.
+    Cursor(String),
     /// With the first entry of this time or later.
     Since(Timestamp),
 }
@@ -75,12 +80,16 @@ impl JournalQuery {
         if self.follow {
             arguments.extend(["--follow".into(), "--no-tail".into()]);
         }
+        if self.all_boots {
+            // Some versions need the one and some the other, after `--follow`.
+            arguments.extend(["--merge".into(), "--boot=all".into()]);
+        }
         if let Some(directory) = &self.directory {
             arguments.extend(["--directory".into(), directory.into()]);
         }
         arguments.push(match from {
-            StartAt::Behind(cursor) => format!("--after-cursor={cursor}").into(),
-            StartAt::Since(time) => format!("--since=@{}", time.0.div_euclid(1_000_000_000)).into(),
+            StartAt::Cursor(cursor) => format!("--cursor={cursor}").into(),
+            StartAt::Since(time) => format!("--since=@{}", time.0.max(0) / 1_000_000_000).into(),
         });
         arguments.extend(self.terms.iter().map(OsString::from));
         arguments
@@ -102,7 +111,7 @@ pub(super) type Line = Result<Vec<u8>, TooLong>;
 pub(super) struct TooLong(pub(super) u64);
 
 impl Reader {
-    pub(super) fn start(query: &JournalQuery, from: &StartAt, spawner: &dyn Spawner) -> Result<Self, ReaderError> {
+    pub(super) fn start(job: &str, query: &JournalQuery, from: &StartAt, spawner: &dyn Spawner) -> Result<Self, ReaderError> {
         let mut command = Command::new(&query.program);
         command.args(query.arguments(from)).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|error| failed(&query.program, error))?;
@@ -111,7 +120,9 @@ impl Reader {
         let (give, lines) = mpsc::channel(QUEUE_LEN);
         let (complain, complaint) = oneshot::channel();
         spawner.spawn_thread("journal", Box::new(move || read_lines(output, ENTRY_BYTES_MAX, |line| give.blocking_send(line).is_ok())));
-        spawner.spawn_thread("journal errors", Box::new(move || drop(complain.send(read_complaint(errors)))));
+        let job = job.to_owned();
+        let log = move |said: &str| warn!(job, said, "journalctl complains");
+        spawner.spawn_thread("journal errors", Box::new(move || drop(complain.send(read_complaints(errors, log)))));
         Ok(Reader { lines, child: Arc::new(Mutex::new(child)), complaint })
     }
 
@@ -120,7 +131,7 @@ impl Reader {
         self.lines.recv().await
     }
 
-    /// Returns the exit status and the error output. Call it after the last line.
+    /// Returns the exit status and the last line of the error output. Call it after the last line.
     pub(super) async fn end(mut self) -> (io::Result<ExitStatus>, String) {
         let complaint = (&mut self.complaint).await.unwrap_or_default();
         (self.kill(), complaint)
@@ -177,14 +188,20 @@ fn skip_line(from: &mut impl BufRead) -> io::Result<u64> {
     from.skip_until(b'\n').map(|read| read as u64)
 }
 
-/// The end of journalctl's error output, as one line.
-fn read_complaint(mut from: impl Read) -> String {
-    let (mut kept, mut piece) = (Vec::new(), [0; 1024]);
-    while let Ok(len @ 1..) = from.read(&mut piece) {
-        kept.extend_from_slice(&piece[..len]);
-        kept.drain(..kept.len().saturating_sub(COMPLAINT_BYTES_MAX));
-    }
-    String::from_utf8_lossy(&kept).trim().replace('\n', "; ")
+/// Passes the first lines of journalctl's error output to `log` as they come, and returns the last.
+fn read_complaints(from: impl Read, mut log: impl FnMut(&str)) -> String {
+    let (mut last, mut count) = (String::new(), 0);
+    read_lines(from, COMPLAINT_BYTES_MAX, |line| {
+        if let Ok(line) = line {
+            last = String::from_utf8_lossy(&line).into_owned();
+            count += 1;
+            if count <= COMPLAINTS_MAX {
+                log(&last);
+            }
+        }
+        true
+    });
+    last
 }
 
 #[cfg(test)]
@@ -198,16 +215,17 @@ mod tests {
             directory: Some("/var/log/journal".into()),
             terms: vec!["_TRANSPORT=kernel".to_owned()],
             follow: true,
+            all_boots: true,
         };
         let text = |query: &JournalQuery, from: StartAt| {
             let arguments = query.arguments(&from);
             arguments.iter().map(|argument| argument.to_str().unwrap()).collect::<Vec<_>>().join(" ")
         };
-        let want =
-            "--output=json --all --no-pager --follow --no-tail --directory /var/log/journal --after-cursor=s=1;i=2 _TRANSPORT=kernel";
-        assert_eq!(text(&query, StartAt::Behind("s=1;i=2".to_owned())), want);
-        let query = JournalQuery { directory: None, terms: Vec::new(), follow: false, ..query };
+        let want = "--output=json --all --no-pager --follow --no-tail --merge --boot=all --directory /var/log/journal --cursor=s=1;i=2 _TRANSPORT=kernel";
+        assert_eq!(text(&query, StartAt::Cursor("s=1;i=2".to_owned())), want);
+        let query = JournalQuery { directory: None, terms: Vec::new(), follow: false, all_boots: false, ..query };
         assert_eq!(text(&query, StartAt::Since(Timestamp(1_500_000_000))), "--output=json --all --no-pager --since=@1");
+        assert!(text(&query, StartAt::Since(Timestamp::MIN)).ends_with("--since=@0"));
     }
 
     #[track_caller]
@@ -231,9 +249,9 @@ mod tests {
     }
 
     #[test]
-    fn of_a_complaint_the_end_is_kept() {
-        let long = format!("{}\nthe end\n", "x".repeat(10_000));
-        let complaint = read_complaint(long.as_bytes());
-        assert!(complaint.ends_with("x; the end") && complaint.len() <= COMPLAINT_BYTES_MAX, "{}", complaint.len());
+    fn the_first_complaints_are_logged_and_the_last_is_kept() {
+        let (many, mut logged) = (format!("{}{}\nthe end\n", "again\n".repeat(100), "x".repeat(10_000)), Vec::new());
+        assert_eq!(read_complaints(many.as_bytes(), |said| logged.push(said.to_owned())), "the end");
+        assert_eq!(logged, ["again"; COMPLAINTS_MAX]);
     }
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::sink::fake::{FakeIntake, parts};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
-use skald_model::Timestamp;
+use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
@@ -111,7 +111,7 @@ async fn recorded_entries_become_entries() {
     assert!(source.status().ready);
     source.stop().await;
     assert!(!source.status().ready);
-    let want = "--output=json --all --no-pager --follow --no-tail --directory /j --since=@1768410060 A=b";
+    let want = "--output=json --all --no-pager --follow --no-tail --merge --boot=all --directory /j --since=@1768410060 A=b";
     assert_eq!(world.calls(), [want]);
     world.check_metric("promtail_journal_target_lines_total 3");
     world.check_metric(r#"promtail_journal_target_parsing_errors_total{error="no_message"} 1"#);
@@ -142,18 +142,18 @@ async fn with_json_the_line_is_all_fields() {
 #[tokio::test]
 async fn a_journalctl_that_ends_is_started_behind_what_was_taken() {
     let world = World::new();
-    let program = world.program("[ $1 = 1 ] && exec head -n 2 recorded; tail -n +4 recorded; exec sleep 1000");
+    let program = world.program("[ $1 = 1 ] && { head -n 2 recorded; exit 1; }; tail -n +2 recorded; exec sleep 1000");
     let _source = world.start("labels: {job: systemd}", program, None, "[]").unwrap();
     assert_eq!(world.lines(3).await, THREE);
-    assert!(world.calls()[1].ends_with("--after-cursor=s=5d;i=2;b=1c;m=1;t=64861e7f6c240;x=2"), "{:?}", world.calls());
+    assert!(world.calls()[1].ends_with("--cursor=s=5d;i=2;b=1c;m=1;t=64861e7f6c240;x=2"), "{:?}", world.calls());
     world.check_metric("promtail_journal_target_restarts_total 1");
 }
 
 #[tokio::test]
 async fn a_kept_place_is_used_unless_it_is_too_old() {
     for (resume, want) in [
-        ("s=1;t=64861e7e78001", "--after-cursor=s=1;t=64861e7e78001"),
-        ("without a time", "--after-cursor=without a time"),
+        ("s=1;t=64861e7e78001", "--cursor=s=1;t=64861e7e78001"),
+        ("without a time", "--cursor=without a time"),
         ("s=1;t=1", "--since=@1768431660"),
     ] {
         let world = World::new();
@@ -171,6 +171,24 @@ async fn a_place_that_is_refused_does_not_stop_the_reading() {
     let _source = world.start("labels: {job: systemd}", world.program(refuse), Some("nonsense"), "[]").unwrap();
     assert_eq!(world.lines(3).await, THREE);
     assert!(world.calls()[1].contains("--since=@"), "{:?}", world.calls());
+}
+
+#[tokio::test]
+async fn a_backlog_older_than_max_age_outlasts_a_restart_of_journalctl() {
+    let world = World::new();
+    let program = world.program("[ $1 = 1 ] && { head -n 1 recorded; exit 1; }; cat recorded; exec sleep 1000");
+    let _source = world.start("{labels: {job: systemd}, max_age: 1s}", program, None, "[]").unwrap();
+    assert_eq!(world.lines(3).await, THREE);
+    assert!(world.calls()[1].contains("--cursor="), "{:?}", world.calls());
+}
+
+#[tokio::test]
+async fn an_old_journalctl_is_not_asked_for_all_boots_again() {
+    let world = World::new();
+    let refuse = r#"[ $1 = 1 ] && { echo "Failed to parse boot descriptor 'all'" >&2; exit 1; }; cat recorded; exec sleep 1000"#;
+    let _source = world.start("{labels: {job: systemd}, path: /j}", world.program(refuse), None, "[]").unwrap();
+    assert_eq!(world.lines(3).await, THREE);
+    assert_eq!(world.calls().iter().map(|call| call.contains("--boot")).collect::<Vec<_>>(), [true, false]);
 }
 
 #[tokio::test]
@@ -223,41 +241,86 @@ fn journal_remote() -> Option<Command> {
     places.into_iter().find(|path| Path::new(path).exists()).map(Command::new)
 }
 
-#[tokio::test]
-async fn a_real_journal_is_followed_and_resumed() {
-    if journal_remote().is_none() {
-        eprintln!("neither is systemd-journal-remote here, nor has scripts/log-senders.sh installed it");
-        return;
+impl World {
+    /// With a folder `j` for journal files. `None` if nothing here can write them.
+    fn with_journal() -> Option<Self> {
+        if journal_remote().is_none() {
+            eprintln!("neither is systemd-journal-remote here, nor has scripts/log-senders.sh installed it");
+            return None;
+        }
+        let world = World::new();
+        std::fs::create_dir(world.path("j")).unwrap();
+        Some(world)
     }
-    let world = World::new();
-    let journal = world.path("j");
-    std::fs::create_dir(&journal).unwrap();
-    let write = |file: &str, from: u64, to: u64| {
+
+    /// Adds a journal file with numbered lines of one boot.
+    fn write(&self, file: &str, boot: u128, numbers: Range<u64>) {
         let entry = |at: u64| {
-            let boot = "0123456789abcdef0123456789abcdef";
             let micros = 1_768_435_200_000_000 + at;
-            let head = format!("__REALTIME_TIMESTAMP={micros}\n__MONOTONIC_TIMESTAMP={}\n_BOOT_ID={boot}\n", at + 1);
+            let head = format!("__REALTIME_TIMESTAMP={micros}\n__MONOTONIC_TIMESTAMP={}\n_BOOT_ID={boot:032x}\n", at + 1);
             format!("{head}PRIORITY=6\n_SYSTEMD_UNIT=a.service\nMESSAGE=line {at}\n\n")
         };
-        let export: String = (from..to).map(entry).collect();
-        let (export_path, path) = (world.path("export"), world.path(file));
-        std::fs::write(&export_path, export).unwrap();
-        let written = journal_remote().unwrap().arg("-o").arg(&path).arg(&export_path).output().unwrap();
+        let (export, path) = (self.path("export"), self.path(file));
+        std::fs::write(&export, numbers.map(entry).collect::<String>()).unwrap();
+        let written = journal_remote().unwrap().arg("-o").arg(&path).arg(&export).output().unwrap();
         assert!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
         // Move the complete file into place, because journalctl watches the directory.
-        std::fs::rename(path, journal.join(file)).unwrap();
-    };
-    let numbers = |lines: Vec<String>| lines.iter().map(|line| line.rsplit_once(' ').unwrap().1.parse().unwrap()).collect::<Vec<u64>>();
-    let config = format!("{{labels: {{job: systemd}}, path: '{}', matches: _SYSTEMD_UNIT=a.service}}", journal.display());
-    let start = |resume: Option<&str>| world.start(&config, "journalctl".into(), resume, "[]").unwrap();
-    write("one.journal", 0, 500);
-    let source = start(None);
-    assert_eq!(numbers(world.lines(500).await), (0..500).collect::<Vec<_>>());
+        std::fs::rename(path, self.path("j").join(file)).unwrap();
+    }
+
+    /// Follows `j` from the last saved place, as the configured `path` or else as the machine's own journal.
+    fn resume(&self, has_path: bool) -> JournalSource {
+        let journal = self.path("j").display().to_string();
+        let (path, program) = match has_path {
+            true => (journal, "journalctl".into()),
+            false => (String::new(), self.program("exec journalctl --directory j $(tail -n 1 calls)")),
+        };
+        let config = format!("{{labels: {{job: systemd}}, path: '{path}', matches: _SYSTEMD_UNIT=a.service}}");
+        let cursor = self.intake.cursors().pop();
+        self.start(&config, program, cursor.as_ref().and_then(|cursor| cursor.strip_prefix("job=")), "[]").unwrap()
+    }
+
+    async fn check_numbers(&self, want: Range<u64>) {
+        let lines = self.lines(want.clone().count()).await;
+        let found: Vec<u64> = lines.iter().map(|line| line.rsplit_once(' ').unwrap().1.parse().unwrap()).collect();
+        assert_eq!(found, want.collect::<Vec<_>>());
+    }
+}
+
+#[tokio::test]
+async fn a_real_journal_is_followed_and_resumed() {
+    let Some(world) = World::with_journal() else { return };
+    world.write("one.journal", 1, 0..500);
+    let source = world.resume(true);
+    world.check_numbers(0..500).await;
     source.stop().await;
-    let cursor = world.intake.cursors().pop().unwrap();
-    let source = start(cursor.strip_prefix("job="));
-    write("two.journal", 500, 800);
-    assert_eq!(numbers(world.lines(300).await), (500..800).collect::<Vec<_>>());
+    let source = world.resume(true);
+    world.write("two.journal", 1, 500..800);
+    world.check_numbers(500..800).await;
+    world.write("other.journal", 2, 800..810);
+    world.check_numbers(800..810).await;
     source.stop().await;
-    world.check_metric("promtail_journal_target_lines_total 800");
+    world.check_metric("promtail_journal_target_lines_total 810");
+}
+
+#[tokio::test]
+async fn a_reboot_loses_no_line_even_if_the_last_one_read_is_gone() {
+    for (has_path, is_vacuumed) in [(true, false), (true, true), (false, false), (false, true)] {
+        let Some(world) = World::with_journal() else { return };
+        world.write("read.journal", 1, 0..3);
+        let source = world.resume(has_path);
+        world.check_numbers(0..3).await;
+        source.stop().await;
+        if is_vacuumed {
+            std::fs::remove_file(world.path("j/read.journal")).unwrap();
+        }
+        world.write("shutdown.journal", 1, 3..6);
+        world.write("boot.journal", 2, 6..9);
+        let source = world.resume(has_path);
+        world.check_numbers(3..9).await;
+        world.write("later.journal", 2, 9..12);
+        world.check_numbers(9..12).await;
+        source.stop().await;
+        world.check_metric("promtail_journal_target_restarts_total 0");
+    }
 }
