@@ -15,6 +15,11 @@ use std::time::Duration;
 /// Prometheus's staleness marker: a NaN that no computation produces.
 pub(crate) const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
+/// The sample that ends a series.
+pub(crate) fn stale(labels: Texts) -> Sample {
+    Sample { labels, value: STALE }
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) querier: &'a dyn Querier,
@@ -51,7 +56,7 @@ pub(crate) struct RuleState {
     /// Time of the last evaluation that had a complete answer.
     pub(crate) answered_at: Option<Timestamp>,
     /// The series that it recorded last.
-    recorded: BTreeSet<Texts>,
+    pub(crate) recorded: BTreeSet<Texts>,
 }
 
 impl Compiled {
@@ -128,7 +133,7 @@ impl Compiled {
             return Ok(Vec::new());
         }
         let before = std::mem::replace(&mut state.recorded, series);
-        let ended = before.difference(&state.recorded).map(|labels| Sample { labels: labels.clone(), value: STALE });
+        let ended = before.difference(&state.recorded).cloned().map(stale);
         Ok(found.into_iter().map(|Found { labels, value, .. }| Sample { labels, value }).chain(ended).collect())
     }
 }

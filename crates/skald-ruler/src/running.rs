@@ -1,7 +1,8 @@
 //! The task of one group: evaluates the ticks that are due, sends what they found, and saves its state.
 
 use crate::Rule;
-use crate::evaluate::{Compiled, Context, RuleState};
+use crate::alert::Texts;
+use crate::evaluate::{Compiled, Context, RuleState, stale};
 use crate::registry::Key;
 use crate::ruler::Shared;
 use crate::saved::{SavedRule, carry_over};
@@ -10,6 +11,7 @@ use crate::send::Message;
 use parking_lot::Mutex;
 use skald_model::{ErrorKind, TimeRange, Timestamp};
 use skald_runtime::chain;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -34,6 +36,8 @@ pub(crate) struct Current {
     /// Why the tenant's Alertmanager settings cannot be used.
     pub(crate) send_error: Option<String>,
     schedule: Schedule,
+    /// Series of rules that were edited or removed. The next evaluation ends them.
+    orphans: BTreeSet<Texts>,
 }
 
 /// The owning ruler's progress on a group.
@@ -49,7 +53,7 @@ struct Progress {
 impl Current {
     fn new(key: &Key, compiled: Arc<Compiled>, earlier: Vec<(Rule, RuleState)>) -> Self {
         let (states, schedule) = (carry_over(&compiled.group.rules, earlier), Schedule::of(&key.0, &compiled));
-        Current { compiled, states, send_error: None, schedule }
+        Current { compiled, states, send_error: None, schedule, orphans: BTreeSet::new() }
     }
 
     pub(crate) fn rules(&self) -> impl Iterator<Item = (&Rule, &RuleState)> {
@@ -108,7 +112,9 @@ impl Running {
     fn replace(&self, compiled: Arc<Compiled>) {
         let mut current = self.current.lock();
         let earlier = current.rules().map(|(rule, state)| (rule.clone(), state.clone())).collect();
-        *current = Current::new(&self.key, compiled, earlier);
+        let before = std::mem::replace(&mut *current, Current::new(&self.key, compiled, earlier));
+        let recorded = before.states.into_iter().flat_map(|state| state.recorded).chain(before.orphans);
+        current.orphans = recorded.filter(|series| current.states.iter().all(|state| !state.recorded.contains(series))).collect();
     }
 
     /// Resumes from the saved state. A group without one starts after `start`.
@@ -192,7 +198,11 @@ impl Running {
             let applied = result.map_err(|why| why.message).and_then(|found| compiled.apply(rule, state, found, at));
             errors.push(applied.map(|recorded| samples.extend(recorded)).err());
         }
-        let not_recorded = match rules.iter().all(Rule::is_alert) {
+        // A tick that is tried again must not find its series ended.
+        if !is_unavailable {
+            samples.extend(std::mem::take(&mut self.current.lock().orphans).into_iter().map(stale));
+        }
+        let not_recorded = match samples.is_empty() && rules.iter().all(Rule::is_alert) {
             true => None,
             false => ruler.recorder.record(tenant, samples, queried_at).await.err(),
         };
@@ -212,7 +222,7 @@ impl Running {
     /// Sends alerts that changed or are due for a resend, including those of failing rules.
     fn send_due(&self, ruler: &Shared) {
         let (now, config) = (ruler.seams.clock.now(), &ruler.config);
-        let Current { compiled, states, send_error, schedule } = &mut *self.current.lock();
+        let Current { compiled, states, send_error, schedule, .. } = &mut *self.current.lock();
         let valid_until = now.plus(compiled.interval.max(config.resend_delay).saturating_mul(RESENDS_VALID));
         let mut messages = Vec::new();
         for (rule, state) in compiled.group.rules.iter().zip(states) {

@@ -83,6 +83,21 @@ fn query_offset_sees_late_lines_and_records_at_their_time() {
 }
 
 #[test]
+fn the_series_of_an_edited_or_removed_rule_end_unless_they_go_on() {
+    let world = World::new("ruler: {remote_write_url: 'http://prom'}");
+    world.log("1", "line", 1..9);
+    let ruler = world.start_with("{record: same, expr: 'LINES'}, {record: summed, expr: 'LINES'}");
+    for rules in ["{record: same, expr: 'LINES * 1'}, {record: summed, expr: 'sum(LINES)'}", "{alert: A, expr: 'LINES'}"] {
+        world.pass(MINUTE);
+        world.set(&ruler, "g", rules);
+    }
+    world.pass(2 * MINUTE + 10 * SECOND);
+    let ended = world.samples("prom").into_iter().filter(|(_, _, value)| value.is_nan());
+    let ended: Vec<_> = ended.map(|(tick, labels, _)| format!("{tick} {} {}", labels["__name__"], labels.contains_key("pod"))).collect();
+    assert_eq!(ended, ["2 summed true", "3 same true", "3 summed false"]);
+}
+
+#[test]
 fn alerts_stay_alive_while_a_query_hangs() {
     let world = World::new("ruler: {alertmanager_url: 'http://am'}");
     world.log("1", "line", [1]);
