@@ -31,6 +31,11 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} cannot use the object store"}
+      - alert: SkaldStoreRefuses
+        expr: sum by (instance, outcome) (increase(skald_store_s3_requests_total{outcome=~"denied|no_bucket|no_credentials|wrong_region"}[15m])) > 0
+        for: 20m
+        labels: {severity: critical}
+        annotations: {summary: "The object store refuses requests of {{ $labels.instance }}: {{ $labels.outcome }}"}
       - alert: SkaldIngesterMissing
         expr: max by (job, state) (skald_ring_members{state=~"away|lost"}) > 0
         for: 10m

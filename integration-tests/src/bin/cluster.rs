@@ -1,18 +1,27 @@
-//! A local cluster to try out: `make cluster`. An optional argument names a settings file for all processes, without `memory_limit`,
-//! `storage` and `ring`.
+//! A local cluster to try out: `make cluster`.
 #![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "a program that reads a file and prints")]
 
+use clap::Parser;
 use integration_tests::{Cluster, GENEROUS, Server};
+use std::path::PathBuf;
 use tokio::signal::unix::{SignalKind, signal};
 
+/// Starts etcd, an S3 server and all processes of a cluster on this machine.
+#[derive(Parser)]
+struct Args {
+    /// A file of settings for all processes, without `memory_limit`, `storage` and `ring`.
+    settings: Option<PathBuf>,
+}
+
 fn main() {
+    let args = Args::parse();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     // From here on a signal does not end this process before it has stopped the others.
     let (mut interrupt, mut terminate) = runtime.block_on(async {
         let listen = |kind| signal(kind).expect("signals can be waited for");
         (listen(SignalKind::interrupt()), listen(SignalKind::terminate()))
     });
-    let settings = match std::env::args_os().nth(1) {
+    let settings = match args.settings {
         Some(file) => std::fs::read_to_string(&file).expect("the file can be read"),
         None => format!("auth_enabled: false\n{GENEROUS}"),
     };

@@ -160,6 +160,7 @@ pub enum DeleteCommand {
 
 /// Arguments of `delete create`.
 #[derive(Debug, Args)]
+#[command(mut_arg("to", |to| to.help("End time, inclusive, unlike that of a query; same formats as --from")))]
 pub struct DeleteCreateArgs {
     /// A selector, optionally with filters such as `|= "text"`.
     pub query: String,

@@ -110,6 +110,11 @@ impl Console {
         let mut stderr = self.stderr.lock();
         let _ = text.trim_end().split('\n').try_for_each(|line| writeln!(stderr, "{stamp} {line}"));
     }
+
+    /// Passes on what the server says is missing from an answer.
+    pub fn server_warning(&mut self, warning: &str) {
+        self.notice(&format!("warning of the server: {warning}"));
+    }
 }
 
 /// Opens a file that the user named.

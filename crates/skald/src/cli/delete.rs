@@ -11,6 +11,7 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use serde_json::Value;
 use skald_deletes::Rewrite;
+use skald_model::Timestamp;
 
 const PATH: &str = "/loki/api/v1/delete";
 
@@ -64,9 +65,13 @@ fn cancel(client: &Client, id: &str, force: bool, console: &mut Console) -> Resu
 /// Prints the id of the request.
 fn create(client: &Client, args: &DeleteCreateArgs, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     let range = time::range(&args.time, console.clock.now(), &time::zone(cli.output.timezone))?;
-    let seconds = |nanos: i64| nanos.div_euclid(1_000_000_000).to_string();
+    // Whole seconds, as logcli sends them, unless rounding would move an end that the user gave.
+    let text = |at: Timestamp, given: &Option<String>| match jiff::Timestamp::from_nanosecond(at.0.into()) {
+        Ok(at) if given.is_some() && at.subsec_nanosecond() != 0 => at.to_string(),
+        _ => at.0.div_euclid(1_000_000_000).to_string(),
+    };
     let interval = args.max_interval.clone().map(|interval| ("max_interval", interval));
-    let asked = [("query", args.query.clone()), ("start", seconds(range.start.0)), ("end", seconds(range.end.0))];
+    let asked = [("query", args.query.clone()), ("start", text(range.start, &args.time.from)), ("end", text(range.end, &args.time.to))];
     let parameters: Vec<_> = asked.into_iter().chain(interval).collect();
     let answered = client.call(Method::POST, PATH, &parameters, console).map_err(|error| rejected(error, &args.query))?;
     let id = answered.headers.get("x-delete-request-id").and_then(|id| id.to_str().ok()).unwrap_or_default();

@@ -110,7 +110,7 @@ pub fn span(args: &TimeArgs, cli: &Cli, console: &Console) -> Result<(String, St
 /// Prints what the server says is missing from an answer.
 pub fn show_warnings(answer: &serde_json::Value, console: &mut Console) {
     for warning in answer["warnings"].as_array().into_iter().flatten() {
-        console.notice(&format!("warning of the server: {}", warning.as_str().unwrap_or_default()));
+        console.server_warning(warning.as_str().unwrap_or_default());
     }
 }
 

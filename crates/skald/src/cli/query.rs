@@ -145,7 +145,7 @@ pub fn ask(
 /// Prints a response's warnings, and its statistics if requested.
 pub fn show_remarks(answer: &QueryAnswer, cli: &Cli, console: &mut Console) {
     for warning in &answer.warnings {
-        console.notice(&format!("warning of the server: {warning}"));
+        console.server_warning(warning);
     }
     if cli.output.stats && answer.stats.is_object() {
         console.notice(&statistics::render(&answer.stats));

@@ -15,6 +15,9 @@ const QUEUE_AGE_MAX: u64 = 4500;
 /// The same threshold for objects that wait for compaction.
 const BACKLOG_AGE_MAX: u64 = 21_600;
 
+/// Outcomes of requests to a bucket that need an operator.
+const REFUSALS: [&str; 4] = ["denied", "no_bucket", "no_credentials", "wrong_region"];
+
 /// A line of output.
 struct Row {
     name: &'static str,
@@ -47,9 +50,7 @@ pub fn run(client: &Client, cli: &Cli, console: &mut Console) -> Result<u8, CliE
     let mut rows = vec![readiness(client)?];
     rows.extend(ring(client)?);
     let metrics = Metrics::parse(&client.text("/metrics", "text/plain")?);
-    rows.extend(
-        [log(&metrics), memory(&metrics), disk(&metrics), uploads(&metrics), merging(&metrics), queries(&metrics)].into_iter().flatten(),
-    );
+    rows.extend([log, memory, disk, store, uploads, merging, rules, overrides, queries].iter().filter_map(|row| row(&metrics)));
     let is_well = rows.iter().all(|row| row.is_well);
     if cli.output.output == OutputMode::Jsonl {
         let mut all: Map<String, Value> = rows.iter().map(|row| (row.name.replace(' ', "_"), row.value.clone())).collect();
@@ -137,6 +138,29 @@ fn disk(metrics: &Metrics) -> Option<Row> {
     Some(Row { name: "disk", text, value: json!({"free": free, "is_full": is_full}), is_well: !is_full })
 }
 
+/// `None` unless the process uses a bucket. Requests are counted since the process started.
+fn store(metrics: &Metrics) -> Option<Row> {
+    let is_away = metrics.get("skald_store_breaker_state")? > 0;
+    let requests = |outcome: &str| metrics.sum("skald_store_s3_requests_total", &[outcome]);
+    let (all, refused) = (requests(""), REFUSALS.iter().map(|outcome| requests(&format!("\"{outcome}\""))).sum::<u64>());
+    let text = format!("{}; {all} requests since the start, {refused} refused", if is_away { "does not answer" } else { "answers" });
+    Some(Row { name: "store", text, value: json!({"is_away": is_away, "requests": all, "refused": refused}), is_well: !is_away })
+}
+
+/// `None` unless the process has rules, or files that should have some.
+fn rules(metrics: &Metrics) -> Option<Row> {
+    let (groups, broken) = (metrics.get("skald_ruler_groups")?, metrics.get("skald_ruler_broken_files")?);
+    let (text, value) = (format!("{groups} groups, {broken} files are wrong"), json!({"groups": groups, "broken_files": broken}));
+    (groups + broken > 0).then_some(Row { name: "rules", text, value, is_well: broken == 0 })
+}
+
+/// `None` unless the file of overrides is wrong.
+fn overrides(metrics: &Metrics) -> Option<Row> {
+    let text = "cannot be read, the last ones stay in force".to_owned();
+    let row = Row { name: "overrides", text, value: json!({"is_read": false}), is_well: false };
+    (metrics.get("skald_runtime_config_last_reload_successful")? == 0).then_some(row)
+}
+
 /// `None` unless the process uploads to a bucket.
 fn uploads(metrics: &Metrics) -> Option<Row> {
     let objects = metrics.get("skald_store_upload_queue_objects")?;
@@ -218,6 +242,25 @@ skald_querier_query_seconds_count{kind=\"log\"} 8
         let ran = run(&server(false).address, &["status", "-o", "json"], b"");
         let answer: serde_json::Value = serde_json::from_str(&ran.out).expect("it is JSON");
         assert_eq!((ran.code, &answer["needs_attention"], &answer["queries"]["slow"]), (0, &serde_json::json!([]), &serde_json::json!(2)));
+    }
+
+    #[test]
+    fn a_store_that_is_away_and_files_that_are_wrong_need_attention() {
+        const TROUBLE: &str = r#"skald_store_breaker_state 2
+skald_store_s3_requests_total{operation="GetObject",outcome="ok"} 5
+skald_store_s3_requests_total{operation="PutObject",outcome="denied"} 2
+skald_ruler_groups 3
+skald_ruler_broken_files 1
+skald_runtime_config_last_reload_successful 0
+"#;
+        let server = FakeServer::start(|request: &Seen, _| Reply::new(if request.path == "/ring" { 404 } else { 200 }, TROUBLE));
+        let want = "  state         ready
+! store         does not answer; 7 requests since the start, 2 refused
+! rules         3 groups, 1 files are wrong
+! overrides     cannot be read, the last ones stay in force
+";
+        let ran = run(&server.address, &["status"], b"");
+        assert_eq!((ran.code, ran.out.as_str()), (1, want));
     }
 
     #[test]

@@ -258,7 +258,7 @@ impl Tail<'_, '_> {
     fn show(&mut self, message: &[u8]) -> Result<(), CliError> {
         let Received { streams, dropped_entries, warnings } = serde_json::from_slice(message).map_err(ClientError::Answer)?;
         for warning in warnings.unwrap_or_default() {
-            self.console.notice(&format!("warning of the server: {warning}"));
+            self.console.server_warning(&warning);
         }
         let streams = if streams.is_null() { Value::Array(Vec::new()) } else { streams };
         let mut entries = answer::read_streams(streams)?;
