@@ -39,12 +39,12 @@ impl RetentionClock {
         RetentionClock { file: clock_file(data_dir), reached: Mutex::default(), empty_start }
     }
 
-    /// The current retention time. If none is saved and the store had data, starts from `newest`, the end of the newest stored day.
+    /// The current retention time. `newest` is the end of the newest stored day.
     pub(crate) async fn now(&self, seams: &Seams, newest: Option<Timestamp>) -> Timestamp {
         let (clock, at) = (seams.clock.now(), seams.clock.monotonic());
         let known = *self.reached.lock();
-        let before = known.or_else(|| self.read(seams).map(|time| Reached { time, at })).or(self.empty_start);
-        let before = before.unwrap_or(Reached { time: newest.map_or(clock, |newest| newest.min(clock)), at });
+        let before = known.or_else(|| self.read(seams).map(|time| Reached { time, at }));
+        let before = before.unwrap_or_else(|| Reached { time: self.first(newest, at, clock), at });
         let time = follow(before.time, at.saturating_sub(before.at), clock);
         *self.reached.lock() = Some(Reached { time, at });
         if known.is_none() && time.plus(LAG_TOLD) < clock {
@@ -53,6 +53,13 @@ impl RetentionClock {
         }
         self.keep(seams, time).await;
         time.min(clock)
+    }
+
+    /// Where the clock begins: at the newest stored day or at an empty start, whichever is later. Either may be far too early alone, the
+    /// one after an import of old logs and the other on a machine without a hardware clock.
+    fn first(&self, newest: Option<Timestamp>, at: Duration, clock: Timestamp) -> Timestamp {
+        let started = self.empty_start.map(|start| follow(start.time, at.saturating_sub(start.at), clock));
+        newest.map_or(clock, |newest| started.map_or(newest, |started| started.max(newest)).min(clock))
     }
 
     fn read(&self, seams: &Seams) -> Option<Timestamp> {

@@ -105,6 +105,23 @@ fn old_logs_in_a_new_store_do_not_set_the_clock_of_retention_back() {
 }
 
 #[test]
+fn a_wrong_date_at_the_first_start_neither_stalls_retention_nor_lets_it_jump() {
+    for wrong in [Timestamp::from_secs(86_400), at(100_000)] {
+        let mut world = world(1);
+        world.limits.retention_period = 3 * HOUR;
+        world.clock.set_wall(wrong);
+        let server = Server::start(world);
+        server.world.clock.set_wall(at(30));
+        server.store("a1 a29");
+        server.compact_after(0);
+        assert_eq!(server.shown(), "a29");
+        server.world.clock.set_wall(at(1000));
+        server.compact_after(0);
+        assert_eq!(server.shown(), "a29");
+    }
+}
+
+#[test]
 fn a_hold_keeps_exactly_its_range() {
     let server = keeping(2, &[]);
     server.store("a1 a2 a3 a4 a25");
