@@ -249,6 +249,9 @@ fn a_fresh_machine_waits_for_the_owner_and_is_refused_while_it_lives() {
     wait_until_uploaded(&first);
     // Both wait for the owner's next heartbeat, up to 40 seconds, so they wait together.
     let checker = skald(&proxy, "owned").variable("AWS_ENDPOINT_URL", &proxy.endpoint()).variable("AWS_REGION", "us-east-1");
+    // As a backup, it has the identity of the owner's disk.
+    std::fs::create_dir_all(checker.data_dir()).unwrap();
+    std::fs::copy(first.data_dir().join("skald"), checker.data_dir().join("skald")).unwrap();
     let (log, refused) = std::thread::scope(|scope| {
         let fsck = scope.spawn(|| checker.fsck_with(&["--storage", "s3://logs/owned"]));
         (second.fails(), fsck.join().unwrap())

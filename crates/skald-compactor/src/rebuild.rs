@@ -8,7 +8,7 @@ use skald_index::{Index, IndexedStream, Reference};
 use skald_model::seam::{Clock, CpuPool};
 use skald_model::{ErrorKind, Labels};
 use skald_runtime::chain;
-use skald_store::hash_chain::{self, Chain, ChainError, Change, History};
+use skald_store::hash_chain::{self, Chain, ChainError, Change, History, Snapshot};
 use skald_store::manifest::{Content, Listing, LoadError, NamedFile, PublishError, Writer, list_table, load_table, publish};
 use skald_store::{Catalog, DataObject, IndexName, ObjectStore, Origin, Publisher, ReadError, StoreError, TableId};
 use std::collections::HashSet;
@@ -27,6 +27,8 @@ pub struct Rebuilt {
     pub replaced: Vec<String>,
     /// Names of objects that cannot be read, and why. They stay live.
     pub damaged: Vec<(String, String)>,
+    /// Names of objects that are gone. Queries no longer warn of them.
+    pub lost: Vec<String>,
     /// Names of files that are not ours.
     pub foreign: Vec<String>,
     /// Number of the published manifest, or `None` if none was needed.
@@ -49,7 +51,7 @@ pub enum RebuildError {
     #[error("publish the manifest")]
     Publish(#[from] PublishError),
     /// The hash chain could not be read or written.
-    #[error("extend the hash chain")]
+    #[error("read or extend the hash chain")]
     Chain(#[from] ChainError),
 }
 
@@ -87,6 +89,7 @@ struct Found {
     live: Vec<Arc<DataObject>>,
     rows: u64,
     replaced: Vec<Arc<DataObject>>,
+    lost: Vec<String>,
     damaged: Vec<(Arc<DataObject>, String)>,
 }
 
@@ -94,6 +97,26 @@ impl Inspector {
     /// Tables with files in the store.
     pub fn tables(&self) -> Vec<TableId> {
         self.catalog.all_tables()
+    }
+
+    /// Tables that have no file left, although their hash chain says that they should.
+    pub async fn vanished_tables(&self) -> Vec<TableId> {
+        let mut vanished = Vec::new();
+        for table in self.catalog.chained_tables().into_iter().filter(|table| self.catalog.known_table(table).is_none()) {
+            // One that cannot be looked at is kept, so that the caller's next step fails and says why.
+            if !self.missing(&table).await.is_ok_and(|missing| missing.is_empty()) {
+                vanished.push(table);
+            }
+        }
+        vanished
+    }
+
+    /// See [`Snapshot::missing`]. A damaged chain or manifest tells of no loss.
+    async fn missing(&self, table: &TableId) -> Result<Vec<String>, ChainError> {
+        match Snapshot::read(self.store.as_ref(), table).await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(Vec::new()),
+            snapshot => Ok(snapshot?.missing()),
+        }
     }
 
     /// Rebuilds a table's index and manifest from its data objects. An object is live unless a readable object lists it as replaced or the
@@ -115,6 +138,7 @@ impl Inspector {
             rows: found.rows,
             replaced: found.replaced.iter().map(path).collect(),
             damaged: found.damaged.iter().map(|(object, why)| (object.path.clone(), why.clone())).collect(),
+            lost: found.lost,
             foreign: listing.foreign,
             ..Rebuilt::default()
         };
@@ -139,6 +163,8 @@ impl Inspector {
             rebuilt.manifest = Some(publish(store, table, newest, content, writer).await?.number);
             // Append the new manifest's changes to the chain.
             self.history(table).await?;
+        } else if !rebuilt.lost.is_empty() {
+            hash_chain::append(store, table, &content.changes).await?;
         }
         Ok(rebuilt)
     }
@@ -182,10 +208,6 @@ impl Inspector {
         let (mut readable, mut replaced) = (Vec::new(), HashSet::new());
         for object in objects {
             match self.catalog.streams_of(&object, self.pool.as_ref()).await {
-                Ok((footer, _)) if footer.info.tenant != table.tenant || footer.info.day != table.day => {
-                    let why = format!("it is of table '{}/{}'", footer.info.tenant, footer.info.day);
-                    found.damaged.push((object, why));
-                }
                 Ok((footer, _)) => {
                     let own = object.path.clone();
                     replaced.extend(footer.info.replaces.into_iter().filter(|name| *name != own));
@@ -211,11 +233,12 @@ impl Inspector {
         found.replaced.extend(gone.into_iter().map(|(object, _): (_, String)| object));
         let live = found.live.iter().chain(found.damaged.iter().map(|(object, _)| object)).map(|object| &object.path).collect();
         let step = recovery::step(&history, &live, &replaced, &exceptions.dead);
+        found.lost = step.iter().flat_map(|step| step.written_off.clone()).collect();
         found.changes.extend(step.map(|step| Change::new(vec![step], self.clock.now(), self.publisher.random.as_ref())));
         Ok(found)
     }
 
-    /// Checks that a table's manifest and index are readable, that the named objects exist, and that the index matches their footers.
+    /// Checks that a table's manifest and index are readable, that the named and the sealed objects exist, and that the index matches their footers.
     /// Returns the problems found. Does not read whole objects.
     ///
     /// # Errors
@@ -226,15 +249,23 @@ impl Inspector {
             Err(error) if error.kind() == ErrorKind::Corrupt => return Ok(vec![chain(&error)]),
             Err(error) => return Err(error.into()),
         };
-        if files.listing.lacks_manifest(self.store.as_ref(), table).await {
+        if files.listing.lacks_manifest(self.store.as_ref(), table).await? {
             return Ok(vec![LoadError::Missing(table.clone()).to_string()]);
         }
-        let Some(manifest) = files.manifest else { return Ok(Vec::new()) };
+        let missing = self.missing(table).await?.into_iter();
+        let mut bad: Vec<_> = missing.map(|name| format!("{name}: the hash chain has it as live, and the table has not")).collect();
+        for (name, meta) in files.listing.incoming.iter().chain(&files.listing.merged) {
+            let object = DataObject::detached(name.clone(), meta.size);
+            // Other damage is found by reading the whole object.
+            if let Err(error @ ReadError::Misplaced { .. }) = self.catalog.streams_of(&object, self.pool.as_ref()).await {
+                bad.push(error.to_string());
+            }
+        }
+        let Some(manifest) = files.manifest else { return Ok(bad) };
         let listed = |name: &str| {
             let objects = files.listing.incoming.iter().chain(&files.listing.merged).map(|(_, meta)| meta);
             objects.chain(&files.listing.index).find(|meta| meta.name == name).map(|meta| meta.size)
         };
-        let mut bad = Vec::new();
         for file in manifest.content.objects.iter().chain(&manifest.content.index) {
             match listed(&file.name) {
                 Some(size) if size == file.size => {}

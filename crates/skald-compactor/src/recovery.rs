@@ -51,17 +51,20 @@ fn is_rewritten(history: &History, object: &ObjectRecord) -> bool {
 }
 
 /// The step from the chain's live set to `live`, if they differ. Recorded hashes stay in the chain, as do missing objects that were not
-/// `replaced`, so a rebuild hides neither loss nor alteration.
+/// `replaced`, so a rebuild hides neither loss nor alteration from verification. The missing ones are written off.
 pub(crate) fn step(history: &History, live: &BTreeSet<&String>, replaced: &HashSet<String>, dead: &HashSet<String>) -> Option<Step> {
-    let (mut removed, mut added) = (Vec::new(), Vec::new());
+    let (mut removed, mut added, mut written_off) = (Vec::new(), Vec::new(), Vec::new());
     for (name, known) in &history.objects {
         match (known.is_live, live.contains(name)) {
             (true, false) if replaced.contains(name) => removed.push(ObjectRecord::named(name)),
+            (true, false) if !known.is_written_off => written_off.push(name.clone()),
+            (true, true) if known.is_written_off => added.push(ObjectRecord::named(name)),
             // Once the original is restored, its rewritten version must not be restorable too.
             (false, false) if known.reason == Reason::Retention && dead.contains(name) => removed.push(ObjectRecord::named(name)),
             (false, true) => added.push(ObjectRecord::named(name)),
             _ => {}
         }
     }
-    (!removed.is_empty() || !added.is_empty()).then(|| Step::new(Reason::Rebuild, removed, added))
+    let is_nothing = removed.is_empty() && added.is_empty() && written_off.is_empty();
+    (!is_nothing).then(|| Step { written_off, ..Step::new(Reason::Rebuild, removed, added) })
 }

@@ -3,7 +3,7 @@
 use crate::Compactor;
 use skald_model::ErrorKind;
 use skald_runtime::chain;
-use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Step, hash_object};
+use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Snapshot, Step, hash_object};
 use skald_store::{Merge, TableId};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl Compactor {
         let Some(table) = self.catalog.table(id).await.filter(|table| table.problem.is_none()) else { return Ok(false) };
         let (history, store) = (self.catalog.record(id).await?, self.catalog.store().as_ref());
         let live: HashSet<&String> = table.objects.iter().map(|object| &object.path).collect();
-        for object in history.live().filter(|name| !live.contains(name)) {
+        for object in history.expected().filter(|name| !live.contains(name)) {
             error!(object, "a sealed data object is lost or hidden, and answers lack its entries; skald verify says more");
         }
         let mut sealed = Vec::new();
@@ -64,6 +64,24 @@ impl Compactor {
                 self.note_chain_failure(id, &error);
                 (error.kind() == ErrorKind::Corrupt).then(History::default)
             }
+        }
+    }
+
+    /// Records the removal of a whole day. Objects that it had lost before would be gone by now as well, so they are written off.
+    pub(crate) async fn record_removal(&self, id: &TableId) {
+        let store = self.catalog.store().as_ref();
+        let write_off = async {
+            let step =
+                Step { written_off: Snapshot::read(store, id).await?.missing(), ..Step::new(Reason::Retention, Vec::new(), Vec::new()) };
+            if !step.written_off.is_empty() {
+                hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
+            }
+            Ok(())
+        };
+        if self.record(id).await.is_some_and(|history| history.expected().next().is_some())
+            && let Err(error) = write_off.await
+        {
+            self.note_chain_failure(id, &error);
         }
     }
 

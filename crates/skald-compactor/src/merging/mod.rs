@@ -177,7 +177,7 @@ impl Compactor {
     /// Stores a merge result without making it live.
     pub(crate) async fn put(&self, sources: Vec<Arc<DataObject>>, made: Merged<Cleaner>, reason: Reason) -> Result<Merge, Failure> {
         let removed = sources.iter().zip(made.hashes).map(|(source, hash)| ObjectRecord::hashed(&source.path, hash)).collect();
-        let (mut step, mut merged) = (Step { reason, removed, added: Vec::new(), deleted: made.sieve.deleted }, None);
+        let (mut step, mut merged) = (Step { deleted: made.sieve.deleted, ..Step::new(reason, removed, Vec::new()) }, None);
         if let Some((object, hash)) = &made.object {
             let name = &sources[0].name;
             let stored = merged.insert(self.catalog.put_merged(&name.table, &name.class, object, &self.publisher).await?);
@@ -195,7 +195,9 @@ impl Compactor {
                 let Some(culprit) = error.culprit() else { return Err(error.into()) };
                 // Perhaps only the cached copy is damaged.
                 self.catalog.store().forget_copy(culprit).await;
-                self.left_alone.lock().insert(culprit.to_owned(), self.seams.clock.monotonic() + LEFT_ALONE);
+                let (now, mut left_alone) = (self.seams.clock.monotonic(), self.left_alone.lock());
+                left_alone.retain(|_, until| now < *until);
+                left_alone.insert(culprit.to_owned(), now + LEFT_ALONE);
                 self.metrics.merge_failures.inc();
                 warn!(error = chain(&error), "a data object cannot be merged and stays as it is");
                 Ok(None)

@@ -61,7 +61,7 @@ impl Compactor {
             Ok(bytes) => {
                 self.metrics.removed(reason, bytes);
                 info!(%tenant, %day, bytes, reason, %rule, "removed a day of data objects");
-                self.record(table).await;
+                self.record_removal(table).await;
             }
             Err(error) => {
                 self.metrics.retention_failures.inc();

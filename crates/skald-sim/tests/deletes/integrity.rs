@@ -22,6 +22,11 @@ fn replace(server: Server, name: &str) -> Server {
     server.restart(|_| {})
 }
 
+#[track_caller]
+fn check_one(told: &[String], part: &str) {
+    assert!(matches!(told, [only] if only.contains(part)), "{told:?}");
+}
+
 #[test]
 fn an_altered_object_is_named_and_neither_rebuild_nor_merge_hides_it() {
     let (server, live) = sealed();
@@ -63,9 +68,110 @@ fn a_day_without_its_manifest_says_so_and_keeps_its_data() {
         server.remove(&server.names("t/2026-01-15/manifest/"));
         let server = server.restart(|_| {});
         server.settle();
-        let warnings = server.node.query(OWNER, ALL).expect("it answers").warnings;
-        assert!(matches!(&warnings[..], [warning] if warning.contains("manifest of table 't/2026-01-15' is missing")), "{warnings:?}");
+        check_one(&server.warnings(), "manifest of table 't/2026-01-15' is missing");
+        check_one(&server.bad(), "manifest of table 't/2026-01-15' is missing");
         assert_eq!(server.fsck(false).shown(), "a1 a2 a25 a49");
+    }
+}
+
+#[test]
+fn a_day_without_its_manifest_says_so_when_its_chain_cannot_be_read_either() {
+    let mut bucket = None;
+    let server = sealed().0.restart(|world| bucket = Some(add_bucket(world)));
+    server.remove(&server.names("t/2026-01-15/manifest/"));
+    let server = server.restart(|_| {});
+    bucket.expect("added").inject(skald_store::Fault::Fail.on(skald_store::Operation::Get).inside("~chain/t/2026-01-15/"));
+    assert!(server.warnings().iter().any(|warning| warning.contains("2026-01-15")), "{:?}", server.warnings());
+}
+
+#[test]
+fn queries_warn_of_a_lost_day_or_unindexed_object_until_a_rebuild_accepts_that() {
+    for (has_bucket, is_whole_day) in [(false, false), (false, true), (true, false), (true, true)] {
+        let server = sealed().0.restart(|world| drop(has_bucket.then(|| add_bucket(world))));
+        let before = server.live();
+        server.store("a26");
+        server.run(server.compactor.seal_objects(Duration::MAX));
+        let mut gone = server.names("t/2026-01-16/");
+        gone.retain(|name| is_whole_day || server.live().contains(name) && !before.contains(name));
+        server.remove(&gone);
+        let (server, objects) = (server.restart(|_| {}), 1 + usize::from(is_whole_day));
+        let want = format!("table 't/2026-01-16' lacks {objects} of its data objects");
+        check_one(&server.warnings(), &want);
+        server.settle();
+        check_one(&server.warnings(), &want);
+        assert_eq!(server.bad().len(), objects);
+        let server = server.fsck(false);
+        let left = if is_whole_day { "a1 a2 a49" } else { "a1 a2 a25 a49" };
+        assert_eq!((server.shown().as_str(), server.bad(), server.findings().len()), (left, vec![], objects));
+        let heads = server.heads();
+        assert_eq!(server.fsck(false).heads(), heads);
+    }
+}
+
+#[test]
+fn a_loss_is_no_longer_warned_of_once_retention_has_removed_its_day() {
+    let server = Server::start(world(1));
+    ["a1", "a2"].into_iter().for_each(|line| server.store(line));
+    server.run(server.compactor.seal_objects(Duration::MAX));
+    server.remove(&server.live()[..1]);
+    let server = server.restart(|world| world.limits.retention_period = 24 * HOUR);
+    check_one(&server.warnings(), "lacks 1");
+    server.settle();
+    assert_eq!(server.shown(), "");
+    let server = server.restart(|world| world.limits.retention_period = Duration::ZERO);
+    server.store("a3");
+    server.settle();
+    assert_eq!(server.restart(|_| {}).shown(), "a3");
+}
+
+#[test]
+fn a_day_that_vanishes_is_missed_after_retention_took_a_part_of_it_and_after_that_was_undone() {
+    for is_undone in [false, true] {
+        let mut world = world(1);
+        world.limits.retention_period = 3 * HOUR;
+        let server = Server::start(world);
+        server.store("a25 a29");
+        server.compact_after(0);
+        assert_eq!(server.shown(), "a29");
+        let server = if is_undone { server.fsck(true) } else { server };
+        server.remove(&server.names("t/"));
+        check_one(&server.restart(|_| {}).warnings(), "lacks 1");
+    }
+}
+
+#[test]
+fn a_day_that_vanishes_from_a_bucket_under_a_running_server_is_missed() {
+    let server = sealed().0.restart(|world| drop(add_bucket(world)));
+    assert_eq!(server.shown(), "a1 a2 a25 a49");
+    server.remove(&server.names("t/2026-01-15/"));
+    server.world.clock.advance(7 * HOUR);
+    server.run(server.node.catalog.refresh()).expect("the store works");
+    check_one(&server.warnings(), "table 't/2026-01-15' lacks 1");
+}
+
+#[test]
+fn an_object_that_is_put_back_after_its_loss_was_accepted_is_expected_again() {
+    let (server, live) = sealed();
+    let bytes = server.read(&live[0]);
+    server.remove(&server.names("t/2026-01-15/"));
+    let server = server.fsck(false);
+    server.run(server.files().put(&live[0], bytes)).expect("the disk works");
+    let server = server.fsck(false);
+    assert_eq!((server.shown().as_str(), server.findings()), ("a1 a2 a25 a49", vec![]));
+    server.remove(&server.names("t/2026-01-15/"));
+    check_one(&server.restart(|_| {}).warnings(), "lacks 1");
+}
+
+#[test]
+fn objects_of_two_days_that_were_swapped_give_no_silent_answer() {
+    let server = Server::start(world(1));
+    server.store("a25 a49");
+    let live = server.live();
+    let bytes: Vec<_> = live.iter().rev().map(|name| server.read(name)).collect();
+    live.iter().zip(bytes).for_each(|(name, bytes)| server.run(server.files().put(name, bytes)).expect("the disk works"));
+    let server = server.restart(|_| {});
+    for told in [server.warnings(), server.bad()] {
+        assert!(told.len() == 2 && told.iter().all(|one| one.contains("is misplaced")), "{told:?}");
     }
 }
 

@@ -12,7 +12,7 @@ use skald_deletes::Request;
 use skald_model::{Day, TimeRange, Timestamp};
 use skald_sim::{Node, World, tenant};
 use skald_store::hash_chain::{DayReport, Finding, Head, verify};
-use skald_store::{CacheSizes, Catalog, FaultyStore, MemoryStore, ObjectName, ObjectStore};
+use skald_store::{CacheSizes, Catalog, FaultyStore, MemoryStore, ObjectName, ObjectStore, TableId};
 use skald_testkit::{InlinePool, SeededRandom, labels};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -91,7 +91,7 @@ impl Server {
 
     /// What queries show, by time.
     fn shown(&self) -> String {
-        assert_eq!(self.node.query(OWNER, ALL).expect("it answers").warnings, [""; 0]);
+        assert_eq!(self.warnings(), [""; 0]);
         self.node.lines(OWNER, ALL).into_iter().map(|(_, line)| line).collect::<Vec<_>>().join(" ")
     }
 
@@ -178,14 +178,31 @@ impl Server {
         self.verify(TimeRange::ALL, &[]).values().filter_map(|day| day.head).collect()
     }
 
-    /// `skald fsck --rebuild`, or `--undelete`.
-    fn fsck(self, undelete: bool) -> Self {
+    fn warnings(&self) -> Vec<String> {
+        self.node.query(OWNER, ALL).expect("it answers").warnings
+    }
+
+    /// What `skald fsck` works with, and its tables.
+    fn inspector(&self) -> (Inspector, Vec<TableId>) {
         let (store, clock) = (self.files().clone(), self.world.clock.clone());
         let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let catalog = self.run(Catalog::open(store.clone(), clock.clone(), sizes, metrics)).expect("the store works");
         let inspector = Inspector { store, catalog, publisher: self.node.publisher(), pool: Arc::new(InlinePool), clock };
-        for table in inspector.tables() {
+        let tables = [inspector.tables(), self.run(inspector.vanished_tables())].concat();
+        (inspector, tables)
+    }
+
+    /// What `skald fsck` says of the tables.
+    fn bad(&self) -> Vec<String> {
+        let (inspector, tables) = self.inspector();
+        tables.iter().flat_map(|table| self.run(inspector.check(table)).expect("the store works")).collect()
+    }
+
+    /// `skald fsck --rebuild`, or `--undelete`.
+    fn fsck(self, undelete: bool) -> Self {
+        let (inspector, tables) = self.inspector();
+        for table in tables {
             let done = if undelete { self.run(inspector.undelete(&table)) } else { self.run(inspector.rebuild(&table)).map(Some) };
             done.expect("the store works");
         }

@@ -160,6 +160,7 @@ impl Model {
         assert_eq!(shown.difference(&may).next(), None, "{what}: came back");
         assert_eq!(must.difference(&shown).next(), None, "{what}: went");
         assert_eq!(lines.len(), shown.len(), "{what}: repeated");
+        assert_eq!(server.warnings(), [""; 0], "{what}");
         let (stages, passes) = FILTERS[self.below(FILTERS.len())];
         let counted = server.node.sum(OWNER, &format!("sum(count_over_time({ALL} {stages} [1000000h]))"));
         assert_eq!(counted, shown.iter().filter(|entry| passes(&entry.1)).count() as f64, "{what}: counted {stages}");

@@ -5,6 +5,7 @@
 
 use super::slot::{Listed, Slot, stored_files};
 use super::{CacheSizes, Catalog, DataObject, Metrics};
+use crate::hash_chain::FOLDER as CHAINS;
 use crate::manifest::{Listing, LoadError};
 use crate::tier::Queued;
 use crate::{ObjectStore, StoreError, TableId};
@@ -44,6 +45,11 @@ impl Catalog {
         let own_disks = queued.iter().filter_map(|object| object.name.disk()).chain(own).collect();
         let catalog = Catalog { own_disks: Some(own_disks), ..Catalog::empty(store, clock, sizes, metrics) };
         catalog.find_tables().await?;
+        if own.is_some() {
+            let tenants = stream::iter(catalog.tenants_in(CHAINS).await?).map(Ok);
+            let catalog = &catalog;
+            tenants.try_for_each_concurrent(BACKGROUND_MAX, |tenant| async move { catalog.find_chains(&tenant).await }).await?;
+        }
         for Queued { name, size, .. } in queued {
             catalog.change_slot(&name.table.clone(), |slot| slot.add(catalog.count_in(name, size)));
         }
@@ -112,10 +118,12 @@ impl Catalog {
     }
 
     async fn find_tables(&self) -> Result<(), StoreError> {
-        let folders = self.store.folders("").await?;
-        let tenants: Vec<_> = folders.iter().filter_map(|name| TenantId::parse(name).ok()).map(Ok).collect();
         let find = |tenant: TenantId| async move { self.find_days(&tenant).await.map(drop) };
-        stream::iter(tenants).try_for_each_concurrent(BACKGROUND_MAX, find).await
+        stream::iter(self.tenants_in("").await?).map(Ok).try_for_each_concurrent(BACKGROUND_MAX, find).await
+    }
+
+    async fn tenants_in(&self, folder: &str) -> Result<Vec<TenantId>, StoreError> {
+        Ok(self.store.folders(folder).await?.iter().filter_map(|name| TenantId::parse(name).ok()).collect())
     }
 
     /// Lists up to `limit` tables that are due, newest first.

@@ -78,6 +78,10 @@ impl Catalog {
             }
             gone
         });
+        if !gone.is_empty() {
+            // The listing does not tell retention from loss.
+            self.unconfirmed.add(id.clone());
+        }
         self.count_out(&gone);
     }
 
@@ -98,7 +102,7 @@ impl Catalog {
                 if found.map_or(0, |(number, _)| number) < followed && self.has_manifest(id, followed).await? {
                     continue;
                 }
-                let is_missed = listed.lacks_manifest(self.store.as_ref(), id).await;
+                let is_missed = listed.lacks_manifest(self.store.as_ref(), id).await?;
                 (newest, *listing) = (found, Some(listed));
                 match (is_missed, std::mem::replace(&mut was_missed, is_missed)) {
                     // The first manifest may have been published since the listing.

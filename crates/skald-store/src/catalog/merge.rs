@@ -55,7 +55,7 @@ impl MergeError {
     /// Name of the object that makes the merge fail permanently.
     pub fn culprit(&self) -> Option<&str> {
         match self {
-            Self::Read(ReadError::Damaged { path, .. }) | Self::Unreadable { path, .. } => Some(path),
+            Self::Read(ReadError::Damaged { path, .. } | ReadError::Misplaced { path, .. }) | Self::Unreadable { path, .. } => Some(path),
             Self::Read(ReadError::Store { path, source }) if source.kind() == ErrorKind::NotFound => Some(path),
             Self::Join(JoinError::Read { name, .. } | JoinError::Damaged { name, .. } | JoinError::Foreign { name, .. }) => Some(name),
             Self::Read(_) | Self::Join(_) | Self::Stopped => None,

@@ -2,6 +2,7 @@
 
 mod bucket;
 mod flushed;
+mod losses;
 mod manifests;
 mod merge;
 mod metrics;
@@ -28,10 +29,12 @@ pub(crate) use swap::covers;
 pub use table::Table;
 
 use crate::cache::cache;
+use crate::hash_chain;
 use crate::manifest::Listing;
 use crate::table_index::{OwnedShelf, Shelf};
 use crate::{ObjectName, ObjectStore, StoreError, TableFile, TableId};
 use futures::future::join_all;
+use losses::Unconfirmed;
 use manifests::LOADS_MAX;
 use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::Cache;
@@ -68,6 +71,7 @@ pub struct Catalog {
     retired: Mutex<Vec<Retired>>,
     /// Objects of removed days. Their files are deleted once no reader holds them.
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
+    unconfirmed: Unconfirmed,
     /// Limits concurrent manifest reads.
     loads: Semaphore,
     indexes: OwnedShelf,
@@ -137,7 +141,9 @@ impl Catalog {
         let mut tables: BTreeMap<TableId, Listing> = BTreeMap::new();
         for meta in catalog.store.list("").await? {
             if meta.name.starts_with('~') {
-                continue; // Internal objects, such as owner records and probes.
+                // Internal objects, such as chains, owner records and probes.
+                hash_chain::table_of(&meta.name).into_iter().for_each(|id| catalog.unconfirmed.add(id));
+                continue;
             }
             match meta.name.parse::<TableFile>() {
                 Ok(file) => tables.entry(file.table().clone()).or_default().add(file, meta),
@@ -165,6 +171,7 @@ impl Catalog {
             live: RwLock::default(),
             retired: Mutex::default(),
             withdrawn: Mutex::default(),
+            unconfirmed: Unconfirmed::default(),
             loads: Semaphore::new(LOADS_MAX),
             footers: cache(1024, sizes.footers, FooterWeight),
             pages: cache(4096, sizes.pages, PageWeight),
@@ -307,7 +314,7 @@ impl Catalog {
     async fn has_digest(&self, object: &DataObject, summary: &ObjectSummary) -> Result<bool, PublishError> {
         match self.load_footer(object).await {
             Ok(footer) => Ok(footer.summary.digest == summary.digest),
-            Err(ReadError::Damaged { .. }) => Ok(false),
+            Err(ReadError::Damaged { .. } | ReadError::Misplaced { .. }) => Ok(false),
             Err(error) => Err(PublishError::Compare(error)),
         }
     }

@@ -1,5 +1,5 @@
 use crate::manifest::RowSummary;
-use crate::{ObjectName, StoreError};
+use crate::{ObjectName, StoreError, TableId};
 use skald_block::{Footer, FormatError};
 use skald_model::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -120,6 +120,9 @@ pub enum ReadError {
         #[source]
         source: FormatError,
     },
+    /// The file is sound, but was written for another tenant or day.
+    #[error("data object '{path}' is misplaced: it is of table '{table}'")]
+    Misplaced { path: String, table: TableId },
 }
 
 impl ReadError {
@@ -127,7 +130,7 @@ impl ReadError {
         match self {
             Self::Store { source, .. } => source.kind(),
             Self::Stopped { .. } => ErrorKind::Internal,
-            Self::Damaged { .. } => ErrorKind::Corrupt,
+            Self::Damaged { .. } | Self::Misplaced { .. } => ErrorKind::Corrupt,
         }
     }
 }

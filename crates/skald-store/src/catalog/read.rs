@@ -1,7 +1,7 @@
 //! Footers, filter pages and other parts of live objects.
 
 use super::{Catalog, DataObject, OpenObject, ReadError};
-use crate::StoreError;
+use crate::{StoreError, TableId};
 use bytes::Bytes;
 use quick_cache::Weighter;
 use skald_block::{Extent, FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
@@ -274,6 +274,10 @@ fn are_whole(trailer: &Trailer, from: Section, bytes: &[u8]) -> bool {
 
 fn parse_footer(object: &DataObject, trailer: &Trailer, bytes: &[u8]) -> Result<Footer, ReadError> {
     let footer = Footer::parse(trailer, bytes).map_err(|source| damaged(object, source))?;
+    let table = TableId { tenant: footer.info.tenant.clone(), day: footer.info.day };
+    if table != object.name.table {
+        return Err(ReadError::Misplaced { path: object.path.clone(), table });
+    }
     object.set_rows((&footer.summary).into());
     Ok(footer)
 }

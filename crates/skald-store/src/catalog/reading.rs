@@ -11,7 +11,7 @@ use crate::chain::chain;
 use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
 use crate::{ObjectName, ObjectStore, StoreError, TableId};
 use bytes::Bytes;
-use futures::future::{BoxFuture, join_all};
+use futures::future::{BoxFuture, join_all, try_join};
 use parking_lot::Mutex;
 use skald_model::seam::Clock;
 use skald_model::{Day, TenantId, TimeRange, Timestamp};
@@ -82,13 +82,21 @@ impl Catalog {
         self.reading.is_some()
     }
 
-    /// Like [`Catalog::tables`], plus the objects that ingesters reported before this call.
+    /// Like [`Catalog::tables`], plus the objects that ingesters reported before this call. A table that has lost objects has a problem.
     pub async fn tables_beside(&self, tenant: &TenantId, range: TimeRange, told: &Told) -> Vec<Arc<Table>> {
-        let Some(reading) = &self.reading else { return self.tables(tenant, range).await };
         if range.is_empty() {
             return Vec::new();
         }
         let (first, last) = (Day::of(range.start), Day::of(Timestamp(range.end.0 - 1)));
+        let mut tables = match &self.reading {
+            Some(reading) => self.listed_and_told(reading, tenant, first, last, told).await,
+            None => self.tables(tenant, range).await,
+        };
+        self.mark_losses(tenant, first..=last, &mut tables).await;
+        tables
+    }
+
+    async fn listed_and_told(&self, reading: &Reading, tenant: &TenantId, first: Day, last: Day, told: &Told) -> Vec<Arc<Table>> {
         let oldest = self.clock.monotonic().saturating_sub(told.reaches_back.min(SERVES));
         let problems = self.list_days(reading, tenant, first, last, oldest).await;
         let mut by_day: BTreeMap<Day, Vec<&(ObjectName, u64, bool)>> = BTreeMap::new();
@@ -183,13 +191,14 @@ impl Catalog {
         let TableFiles { listing, manifest } = load_table(self.store.as_ref(), id).await?;
         self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
         self.install(id, listing, manifest.as_ref());
+        self.unconfirmed.add(id.clone());
         Ok(())
     }
 
     /// Finds the days of a tenant that have a table.
     async fn list_tenant(&self, tenant: &TenantId) -> Result<Vec<Day>, LoadError> {
         let failed = |source| LoadError::List { table: TableId { tenant: tenant.clone(), day: Day(0) }, source };
-        self.find_days(tenant).await.map_err(failed)
+        try_join(self.find_days(tenant), self.find_chains(tenant)).await.map(|(days, ())| days).map_err(failed)
     }
 
     fn known_days(&self, tenant: &TenantId, first: Day, last: Day) -> Vec<Day> {

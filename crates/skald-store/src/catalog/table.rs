@@ -13,7 +13,7 @@ pub struct Table {
     pub manifest: u64,
     /// Its index, which covers some of the objects.
     pub index: Option<Arc<TableIndex>>,
-    /// Why the manifest could not be loaded. If set, merged objects are missing and answers must warn about it.
+    /// Why objects are missing, usually because the manifest could not be loaded. Answers must warn about it.
     pub problem: Option<Arc<LoadError>>,
 }
 

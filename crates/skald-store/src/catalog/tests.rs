@@ -2,7 +2,7 @@ mod bucket;
 mod reading;
 
 use super::*;
-use crate::hash_chain::{Reason, Step};
+use crate::hash_chain::{ObjectRecord, Reason, Step};
 use crate::manifest::{self, ABANDONED_AFTER, GRACE};
 use crate::{Fault, FaultyStore, MemoryStore, ObjectMeta, Operation, Origin};
 use async_trait::async_trait;
@@ -485,7 +485,8 @@ impl World {
         let (object, _) = joined.object.expect("they have rows");
         let merged = block_on(catalog.put_merged(&table("t"), "default", &object, &self.publisher())).expect("the store takes it");
         let index = IndexWriter::new(vec![merged.path.clone()]).expect("one name").finish().expect("it is small");
-        let step = Step::new(Reason::Merge, Vec::new(), Vec::new());
+        let removed = sources.iter().map(|source| ObjectRecord::named(&source.path)).collect();
+        let step = Step::new(Reason::Merge, removed, vec![ObjectRecord::named(&merged.path)]);
         Begun {
             table: of_table,
             considered: vec![merged.clone()],

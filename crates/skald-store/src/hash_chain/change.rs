@@ -28,6 +28,9 @@ pub struct Step {
     /// Number of entries deleted, by delete request id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub deleted: BTreeMap<String, u64>,
+    /// Names of lost objects that answers need no longer warn of. They stay live, so that verification reports them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub written_off: Vec<String>,
 }
 
 /// Why a step was taken.
@@ -68,7 +71,7 @@ impl Change {
 
 impl Step {
     pub fn new(reason: Reason, removed: Vec<ObjectRecord>, added: Vec<ObjectRecord>) -> Self {
-        Step { reason, removed, added, deleted: BTreeMap::new() }
+        Step { reason, removed, added, deleted: BTreeMap::new(), written_off: Vec::new() }
     }
 }
 

@@ -20,6 +20,8 @@ pub struct Known {
     /// The first hash that was recorded.
     pub sha256: Option<Hash>,
     pub is_live: bool,
+    /// Whether its loss was accepted.
+    pub is_written_off: bool,
     /// Why it was added or removed.
     pub reason: Reason,
     /// When it was added or removed.
@@ -51,6 +53,11 @@ impl History {
         self.objects.iter().filter(|(_, known)| known.is_live).map(|(name, _)| name)
     }
 
+    /// The live objects whose loss has not been accepted.
+    pub fn expected(&self) -> impl Iterator<Item = &String> {
+        self.objects.iter().filter(|(_, known)| known.is_live && !known.is_written_off).map(|(name, _)| name)
+    }
+
     /// The objects removed for `reason`, with the time of removal.
     pub fn removed_by(&self, reason: Reason) -> impl Iterator<Item = (&String, Timestamp)> {
         self.objects.iter().filter(move |(_, known)| !known.is_live && known.reason == reason).map(|(name, known)| (name, known.since))
@@ -59,7 +66,7 @@ impl History {
     fn take(&mut self, step: &Step, at: Timestamp) {
         let objects = step.removed.iter().map(|object| (object, false)).chain(step.added.iter().map(|object| (object, true)));
         for (object, is_live) in objects {
-            let new = Known { sha256: object.sha256, is_live, reason: step.reason, since: at };
+            let new = Known { sha256: object.sha256, is_live, is_written_off: false, reason: step.reason, since: at };
             let known = self.objects.entry(object.name.clone()).or_insert(new);
             if known.sha256.zip(object.sha256).is_some_and(|(first, now)| first != now) {
                 self.altered.push(object.name.clone());
@@ -69,6 +76,9 @@ impl History {
             if step.reason != Reason::Seal {
                 *known = Known { sha256: known.sha256, ..new };
             }
+        }
+        for name in &step.written_off {
+            self.objects.get_mut(name).into_iter().for_each(|known| known.is_written_off = true);
         }
     }
 }

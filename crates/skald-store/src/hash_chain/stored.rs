@@ -69,6 +69,25 @@ impl Snapshot {
         }
         Err(ChainError::Busy(table.clone()))
     }
+
+    /// Names of the objects that listing and manifest have as live.
+    pub(crate) fn live(&self) -> BTreeSet<String> {
+        self.files.live().iter().map(|(name, _)| name.to_string()).collect()
+    }
+
+    /// The objects that the chain has as live and the table has not. One that was written off counts only if its file is back.
+    pub fn missing(&self) -> Vec<String> {
+        let (live, listing) = (self.live(), &self.files.listing);
+        let listed = listing.incoming.iter().chain(&listing.merged).map(|(_, meta)| &meta.name);
+        let expected: BTreeSet<&String> = self.history.expected().chain(listed).collect();
+        self.history.live().filter(|name| expected.contains(name) && !live.contains(*name)).cloned().collect()
+    }
+}
+
+/// The table whose chain is in the file `name`, if it is a chain.
+pub(crate) fn table_of(name: &str) -> Option<TableId> {
+    let mut parts = name.strip_prefix(FOLDER)?.split('/');
+    Some(TableId { tenant: TenantId::parse(parts.next()?).ok()?, day: parts.next()?.parse().ok()? })
 }
 
 /// The folder of a table's chain.
@@ -97,7 +116,7 @@ pub async fn append(store: &dyn ObjectStore, table: &TableId, changes: &[Change]
     let chain = read(store, table).await?;
     let Some(first) = changes.first().filter(|_| chain.head().is_none()) else { return extend(store, table, chain, changes, None).await };
     // Days can be created in any order, so a new day links to the previous one and is linked from the next.
-    let days = days_in(store, &format!("{FOLDER}{}/", table.tenant)).await?;
+    let days = chained_days(store, &table.tenant).await?;
     let earlier = nearest(store, &table.tenant, days.range(..table.day).rev().copied().collect()).await?;
     let chain = extend(store, table, chain, changes, earlier.and_then(|(_, earlier)| earlier.head())).await?;
     if let Some((later, of_later)) = nearest(store, &table.tenant, days.into_iter().filter(|day| *day > table.day).collect()).await? {
@@ -149,8 +168,12 @@ async fn nearest(store: &dyn ObjectStore, tenant: &TenantId, days: Vec<Day>) -> 
 /// When the store fails.
 pub async fn days(store: &dyn ObjectStore, tenant: &TenantId) -> Result<BTreeSet<Day>, ChainError> {
     let mut days = days_in(store, &format!("{tenant}/")).await?;
-    days.extend(days_in(store, &format!("{FOLDER}{tenant}/")).await?);
+    days.extend(chained_days(store, tenant).await?);
     Ok(days)
+}
+
+pub(crate) async fn chained_days(store: &dyn ObjectStore, tenant: &TenantId) -> Result<BTreeSet<Day>, StoreError> {
+    days_in(store, &format!("{FOLDER}{tenant}/")).await
 }
 
 async fn days_in(store: &dyn ObjectStore, folder: &str) -> Result<BTreeSet<Day>, StoreError> {

@@ -116,7 +116,7 @@ async fn verify_snapshot(store: &dyn ObjectStore, snapshot: &Snapshot, pool: &dy
     };
     let listed = files.listing.incoming.iter().chain(&files.listing.merged);
     let sizes: HashMap<&String, u64> = listed.map(|(_, meta)| (&meta.name, meta.size)).collect();
-    let live: BTreeSet<String> = files.live().iter().map(|(name, _)| name.to_string()).collect();
+    let live = snapshot.live();
     for name in history.live().chain(&live).collect::<BTreeSet<_>>() {
         let is_removed = history.objects.get(name).is_some_and(|known| !known.is_live);
         match (sizes.get(name), history.hash_of(name)) {

@@ -2,7 +2,7 @@
 
 use super::text::BYTES_MAX;
 use super::{Content, Manifest, ManifestError, NamedFile};
-use crate::hash_chain::{self, History};
+use crate::hash_chain::{self, ChainError, History};
 use crate::{ManifestName, ObjectMeta, ObjectName, ObjectStore, Origin, StoreError, TableFile, TableId};
 use skald_model::ErrorKind;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -65,6 +65,11 @@ pub enum LoadError {
     /// There is no manifest, although the hash chain knows of one.
     #[error("the manifest of table '{0}' is missing; skald fsck --rebuild makes a new one")]
     Missing(TableId),
+    /// The hash chain has objects as live that the table has not.
+    #[error("table '{table}' lacks {objects} of its data objects; skald verify says more")]
+    Lost { table: TableId, objects: usize },
+    #[error("find out whether the table should have a manifest")]
+    Chain(#[source] Box<ChainError>),
 }
 
 impl LoadError {
@@ -73,7 +78,8 @@ impl LoadError {
             Self::List { source, .. } | Self::Read { source, .. } => source.kind(),
             Self::Damaged { source, .. } => source.kind(),
             Self::Vanishing(_) => ErrorKind::Unavailable,
-            Self::Missing(_) => ErrorKind::Corrupt,
+            Self::Missing(_) | Self::Lost { .. } => ErrorKind::Corrupt,
+            Self::Chain(source) => source.kind(),
         }
     }
 }
@@ -97,13 +103,20 @@ impl Listing {
     }
 
     /// Whether it has no manifest, but a merged object that the hash chain has as live. Other merged objects are left over from a failed
-    /// merge or a removed day.
-    pub async fn lacks_manifest(&self, store: &dyn ObjectStore, table: &TableId) -> bool {
+    /// merge or a removed day. With a damaged chain, any of them may be live.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn lacks_manifest(&self, store: &dyn ObjectStore, table: &TableId) -> Result<bool, LoadError> {
         if !self.manifests.is_empty() || self.merged.is_empty() {
-            return false;
+            return Ok(false);
         }
-        let history = hash_chain::read(store, table).await.map(|chain| History::of(&chain, &[])).unwrap_or_default();
-        self.merged.iter().any(|(_, meta)| history.objects.get(&meta.name).is_some_and(|known| known.is_live))
+        let history = match hash_chain::read(store, table).await {
+            Ok(chain) => History::of(&chain, &[]),
+            Err(ChainError::Damaged(..)) => return Ok(true),
+            Err(error) => return Err(LoadError::Chain(Box::new(error))),
+        };
+        Ok(self.merged.iter().any(|(_, meta)| history.objects.get(&meta.name).is_some_and(|known| known.is_live)))
     }
 
     /// Adds a file of the table under its name.

@@ -14,6 +14,7 @@ mod metrics;
 mod ranges;
 mod requests;
 mod upload;
+mod whole_list;
 
 #[cfg(test)]
 mod tests;

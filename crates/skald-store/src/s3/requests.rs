@@ -3,6 +3,7 @@
 use super::classify::{Reason, of_answer, plain, reason};
 use super::client::{Connected, MACHINE_STARTS};
 use super::metrics::{Metrics, PriceClass, Prices};
+use super::whole_list::WholeList;
 use crate::name::check_name;
 use crate::{ObjectMeta, RemoteAnswer, RemoteFailure, RemoteProblem, StoreError};
 use aws_sdk_s3::Client;
@@ -162,7 +163,10 @@ impl Requests {
         loop {
             let list = self.client.list_objects_v2().bucket(&self.url.bucket).prefix(self.key(prefix));
             let list = list.set_delimiter(delimiter.map(str::to_owned)).set_continuation_token(token.clone());
-            let mut page = self.call(Operation::List, async { list.send().await.map_err(reason) }).await.map_err(failed)?;
+            let mut page = self
+                .call(Operation::List, async { list.customize().interceptor(WholeList).send().await.map_err(reason) })
+                .await
+                .map_err(failed)?;
             let (goes_on, next) = (page.is_truncated == Some(true), page.next_continuation_token.take());
             found.extend(take(page));
             if !goes_on {

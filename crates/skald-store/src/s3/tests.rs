@@ -335,6 +335,20 @@ fn lists_go_on_to_the_last_page_and_leave_out_what_is_not_ours() {
 }
 
 #[test]
+fn a_list_that_is_cut_anywhere_is_no_shorter_list() {
+    const LIST: &str = "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>prod/eu/t/a</Key><Size>7</Size></Contents>\
+        </ListBucketResult>";
+    let len = std::sync::atomic::AtomicUsize::new(0);
+    let server = Scripted::start(move |_| answer("200 OK", "", &LIST[..len.fetch_add(1, std::sync::atomic::Ordering::Relaxed)]));
+    with_store(&server, async |world| {
+        for len in 0..LIST.len() {
+            assert!(world.store.list("t/").await.is_err(), "{}", &LIST[..len]);
+        }
+        assert_eq!(world.store.list("t/").await.unwrap().len(), 1);
+    });
+}
+
+#[test]
 fn ranges_near_each_other_are_one_request() {
     let server = Scripted::start(|request| {
         let (first, last) = request.header("range")?.strip_prefix("bytes=")?.split_once('-')?;

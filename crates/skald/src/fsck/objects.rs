@@ -10,7 +10,7 @@ use skald_model::seam::{Disk, Seams};
 use skald_runtime::{CrossbeamPool, Metrics, OsRandom, StdDisk, SystemClock, TokioSpawner, chain};
 use skald_store::owner::{Owner, Waiting};
 use skald_store::s3::{self, S3Store};
-use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Publisher, Resilient, TableFile, resilient};
+use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Publisher, Resilient, TableFile, TableId, resilient};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ impl Store {
         let seams = skald_runtime::seams(1, &metrics)?;
         let (bucket, store) = connect(url, config, &seams, &metrics).await?;
         let wait = |waiting: &Waiting| say(&waiting.to_string());
-        let owner = Owner::take(bucket, disk_id, "skald fsck", &seams, wait).await?;
+        // Not as `disk_id`: a backup has the id of the running server's disk, and would take the bucket from it at once.
+        let owner = Owner::take(bucket, DiskId(seams.random.next_id()), "skald fsck", &seams, wait).await?;
         owner.keep(|lost| {
             say(&format!("bad: {lost}"));
             std::process::exit(1);
@@ -71,6 +72,10 @@ impl Store {
         }
     }
 
+    async fn tables(&self) -> Vec<TableId> {
+        [self.inspector.tables(), self.inspector.vanished_tables().await].concat()
+    }
+
     /// Reads every data object in full and checks manifests and indexes against them, and the delete requests.
     pub(super) async fn check(&self, report: &mut Report) -> Result<(), Failure> {
         for meta in self.inspector.store.list("").await? {
@@ -90,7 +95,7 @@ impl Store {
             }
         }
         report.bad.extend(Book::newest(self.inspector.store.as_ref()).await.err().map(|error| chain(&error).to_string()));
-        for table in self.inspector.tables() {
+        for table in self.tables().await {
             report.tables += 1;
             report.bad.extend(self.inspector.check(&table).await?);
         }
@@ -101,16 +106,17 @@ impl Store {
     /// does not stop the others.
     pub(super) async fn rebuild(&self, only_removed: bool, mut tell: impl FnMut(String)) -> Totals {
         let mut totals = Totals::default();
-        for table in self.inspector.tables() {
+        for table in self.tables().await {
             let rebuilt = if only_removed { self.inspector.undelete(&table).await } else { self.inspector.rebuild(&table).await.map(Some) };
             match rebuilt {
                 Ok(None) => {}
                 Ok(Some(rebuilt)) => {
-                    let Rebuilt { objects, streams, rows, replaced, damaged, foreign, manifest } = &rebuilt;
+                    let Rebuilt { objects, streams, rows, replaced, damaged, lost, foreign, manifest } = &rebuilt;
                     let manifest = manifest.map_or_else(|| "no manifest".to_owned(), |number| format!("manifest {number}"));
                     tell(format!("{table}: {objects} data objects, {streams} streams, {rows} entries: {manifest}"));
                     replaced.iter().for_each(|name| tell(format!("replaced: {name}")));
                     damaged.iter().for_each(|(name, why)| tell(format!("bad: {name}: {why}")));
+                    lost.iter().for_each(|name| tell(format!("lost: {name}")));
                     foreign.iter().for_each(|name| tell(format!("not ours: {name}")));
                     totals.add(&rebuilt);
                 }

@@ -32,7 +32,7 @@ fn refresh(catalog: &Catalog) {
 fn a_start_lists_folder_names_and_a_query_lists_its_table_once() {
     let world = World::new();
     ["t", "u"].iter().for_each(|owner| world.flush(&world.open(), owner, 0..2));
-    assert_eq!(world.listed_by(|| world.open_bucket()), ["*/", "t/*/", "u/*/"]);
+    assert_eq!(world.listed_by(|| world.open_bucket()), ["*/", "t/*/", "u/*/", "~chain/*/"]);
     let catalog = world.open_bucket();
     assert_eq!(world.listed_by(|| world.flush(&catalog, "t", 2..3)), [""; 0]);
     let ask = || assert_eq!(live(&catalog, "t").len(), 3);

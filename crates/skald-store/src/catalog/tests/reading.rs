@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::catalog::{ReadQueued, Told};
+use crate::hash_chain::{self, Change};
 
 /// A reader of the world's store. `queue` stands in for the ingesters' upload queues.
 fn reader(world: &World, queue: &Arc<MemoryStore>) -> Catalog {
@@ -32,7 +33,8 @@ fn a_table_is_listed_when_it_is_asked_for_and_again_once_ingesters_do_not_tell_o
     let world = World::new();
     let (writer, reader) = (world.open(), reader(&world, &Arc::default()));
     let before = world.store.traffic(Operation::List).requests;
-    let listings = || world.store.traffic(Operation::List).requests - before;
+    // Each time the table's folder and that of its chain.
+    let listings = || (world.store.traffic(Operation::List).requests - before).div_ceil(2);
     world.flush(&writer, "t", 1..3);
     assert_eq!(listings(), 0, "nothing is listed at the start");
     assert_eq!((names(&reader, &told(&[], 7200)).len(), listings()), (2, 1));
@@ -136,4 +138,59 @@ fn a_day_that_fails_to_list_is_not_forgotten_when_ingesters_stop_telling_of_it()
     assert!(of_all_days()[0].problem.is_some());
     world.clock.advance(Duration::from_secs(5));
     assert_eq!(of_all_days().iter().map(|table| table.objects.len()).sum::<usize>(), 1);
+}
+
+/// Two flushed objects, which the hash chain knows.
+fn sealed(world: &World) -> Catalog {
+    let writer = world.open();
+    world.flush(&writer, "t", 0..2);
+    let step = Step::new(Reason::Seal, Vec::new(), (0..2).map(|n| ObjectRecord::named(&name("t", n).to_string())).collect());
+    let change = Change::new(vec![step], world.clock.now(), world.random.as_ref());
+    block_on(hash_chain::append(world.memory.as_ref(), &table("t"), &[change])).expect("in memory");
+    writer
+}
+
+fn problems(catalog: &Catalog, range: TimeRange) -> Vec<String> {
+    let tables = block_on(catalog.tables_beside(&tenant("t"), range, &told(&[], 7200)));
+    tables.iter().flat_map(|table| &table.problem).map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_lost_object_day_or_manifest_is_a_problem_until_it_is_back() {
+    for (folder, is_merged, objects) in [(name("t", 1).to_string(), false, 1), ("t/".into(), false, 2), ("manifest/".into(), true, 1)] {
+        for range in [DAY.range(), TimeRange::ALL] {
+            let world = World::new();
+            let writer = sealed(&world);
+            if is_merged {
+                world.merge(&writer);
+                block_on(writer.record(&table("t"))).expect("in memory");
+            }
+            let mut gone = block_on(world.memory.list("t/")).expect("in memory");
+            gone.retain(|meta| meta.name.contains(&folder));
+            let bytes: Vec<_> = gone.iter().map(|meta| block_on(world.memory.get_range(&meta.name, 0..meta.size))).collect();
+            gone.iter().for_each(|meta| block_on(world.memory.delete(&meta.name)).expect("in memory"));
+            let reader = reader(&world, &Arc::default());
+            let want = [format!("table '{}' lacks {objects} of its data objects; skald verify says more", table("t"))];
+            assert_eq!(problems(&reader, range), want, "{folder}");
+            for (meta, bytes) in gone.iter().zip(bytes) {
+                block_on(world.memory.put(&meta.name, bytes.expect("in memory"))).expect("in memory");
+            }
+            world.clock.advance(Duration::from_secs(100));
+            assert_eq!(problems(&reader, range), want, "the reader has not listed it yet");
+            world.clock.advance(Duration::from_secs(3600));
+            assert_eq!(problems(&reader, range), [""; 0]);
+        }
+    }
+}
+
+#[test]
+fn a_merge_between_the_listing_and_the_chain_is_no_loss() {
+    let world = World::new();
+    let (writer, reader) = (sealed(&world), reader(&world, &Arc::default()));
+    world.store.inject(Fault::Fail.on(Operation::List).inside("~chain/").times(1));
+    assert_eq!(problems(&reader, DAY.range()), [""; 0]);
+    world.merge(&writer);
+    block_on(writer.record(&table("t"))).expect("in memory");
+    world.clock.advance(Duration::from_secs(100));
+    assert_eq!((problems(&reader, DAY.range()), reader.chained_tables()), (vec![], vec![]));
 }
