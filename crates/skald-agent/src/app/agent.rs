@@ -107,6 +107,8 @@ pub enum AgentError {
     /// The process is stopping.
     #[error("the process is stopping")]
     Stopping,
+    #[error("stopped before all lines of standard input were sent")]
+    Unsent,
 }
 
 impl AgentError {
@@ -119,7 +121,7 @@ impl AgentError {
             Self::Positions(error) => error.kind(),
             Self::Client(error) => error.kind(),
             Self::Source(error) => error.kind(),
-            Self::Files(_) | Self::Stopping => ErrorKind::Unavailable,
+            Self::Files(_) | Self::Stopping | Self::Unsent => ErrorKind::Unavailable,
         }
     }
 }

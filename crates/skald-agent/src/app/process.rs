@@ -1,7 +1,7 @@
 use super::{Agent, AgentError, Printer, World, stdin};
 use crate::config::{Flags, Loaded, load};
 use crate::http::{RouteOptions, ServerError, routes, serve};
-use futures::future::{Either, select};
+use futures::future::{Either, ready, select};
 use futures::stream::{self, Stream, StreamExt};
 use skald_runtime::{HttpServer, Logging, Metrics, StdDisk, chain, seams};
 use std::error::Error;
@@ -96,12 +96,8 @@ async fn live(flags: Flags, loaded: Loaded) -> Result<(), ProcessError> {
     let from_stdin = loaded.config.target_config.stdin;
     let world = World::new(flags, seams, metrics, hostname(), inspector);
     if from_stdin {
-        let reading = stdin::run(world, loaded, stdin::lines);
-        let stopped = async { while wishes.next().await == Some(Wish::Reload) {} };
-        return match select(pin!(reading), pin!(stopped)).await {
-            Either::Left((result, _)) => Ok(result?),
-            Either::Right(_) => Ok(()),
-        };
+        let stops = wishes.filter_map(|wish| ready((wish == Wish::Stop).then_some(())));
+        return Ok(stdin::run(world, loaded, stdin::lines, stops).await?);
     }
     let start = async {
         let agent = Agent::open(world, loaded).await?;

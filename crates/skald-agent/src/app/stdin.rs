@@ -7,10 +7,13 @@ use crate::config::{Loaded, SourceConfig};
 use crate::sink::{EntrySink, SinkParts, TENANT_LABEL};
 use crate::sources::Stamps;
 use encoding_rs_io::DecodeReaderBytes;
+use futures::future::select;
+use futures::{Stream, StreamExt};
 use skald_pipeline::{LabelSet, Pipeline, Relabel};
 use std::io::{BufRead, BufReader, Read};
+use std::pin::pin;
 use std::sync::Arc;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tracing::{info, warn};
 
 /// Lines that wait to be sent.
@@ -19,17 +22,32 @@ const QUEUE_LEN_MAX: usize = 1024;
 const LINE_BYTES_MAX: u64 = 2 << 20;
 
 /// Sends the output of `lines` with the labels and stages of the first scrape config. Returns when everything is sent.
+/// The first of `stops` ends the input. A second one, or the shutdown timeout, gives up on what is not sent.
 ///
 /// Pending entries are spooled in a temporary directory that is removed at the end, so they do not mix with the spool of an agent that runs
 /// as a service.
-pub(super) async fn run(world: Arc<World>, mut loaded: Loaded, lines: fn(mpsc::Sender<String>)) -> Result<(), AgentError> {
+pub(super) async fn run(
+    world: Arc<World>,
+    mut loaded: Loaded,
+    lines: fn(mpsc::Sender<String>),
+    stops: impl Stream<Item = ()>,
+) -> Result<(), AgentError> {
     let spool_is_set = world.flags.sets("spool.dir");
     let dir = std::env::temp_dir().join(format!("skald-agent-{:032x}", world.seams.random.next_id()));
     loaded.config.positions.filename = dir.join("positions.yaml").display().to_string();
     if !spool_is_set {
         loaded.config.spool.dir = dir.join("spool").display().to_string();
     }
-    let result = send(&world, loaded, lines).await;
+    let (mut stops, stop, bound) = (pin!(stops), Notify::new(), loaded.config.server.graceful_shutdown_timeout.0);
+    let give_up = async {
+        stops.next().await;
+        stop.notify_one();
+        select(world.seams.clock.sleep(bound), stops.next()).await;
+    };
+    let result = tokio::select! {
+        result = send(&world, loaded, lines, &stop) => result,
+        () = give_up => Err(AgentError::Unsent),
+    };
     match world.seams.disk.remove_dir_all(&dir) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => warn!(%error, dir = %dir.display(), "directory not removed"),
         _ => {}
@@ -37,7 +55,7 @@ pub(super) async fn run(world: Arc<World>, mut loaded: Loaded, lines: fn(mpsc::S
     result
 }
 
-async fn send(world: &Arc<World>, loaded: Loaded, lines: fn(mpsc::Sender<String>)) -> Result<(), AgentError> {
+async fn send(world: &Arc<World>, loaded: Loaded, lines: fn(mpsc::Sender<String>), stop: &Notify) -> Result<(), AgentError> {
     let plan = Plan::new(&loaded.config, &world.context)?;
     let (labels, pipeline) = match plan.jobs.first() {
         Some(job) => (labels_of(job), job.pipeline.clone()),
@@ -53,9 +71,17 @@ async fn send(world: &Arc<World>, loaded: Loaded, lines: fn(mpsc::Sender<String>
     let (send, mut receive) = mpsc::channel(QUEUE_LEN_MAX);
     world.seams.spawner.spawn_thread("standard input", Box::new(move || lines(send)));
     let mut count = 0_u64;
-    while let Some(line) = receive.recv().await {
-        sink.push(labels.clone(), stamps.next(clock.now()), line, Vec::new(), None).await;
-        count += 1;
+    loop {
+        tokio::select! {
+            line = receive.recv() => {
+                let Some(line) = line else { break };
+                sink.push(labels.clone(), stamps.next(clock.now()), line, Vec::new(), None).await;
+                count += 1;
+            }
+            () = sink.tick_when_due() => {}
+            // Lines that are queued still come.
+            () = stop.notified() => receive.close(),
+        }
     }
     sink.flush().await;
     if let Outlet::Spool(spool) = &agent.outlet {

@@ -239,9 +239,32 @@ async fn standard_input_is_sent_to_its_end() {
     let world = case.world("-stdin");
     let loaded = world.load().expect("the configuration is right");
     let lines = |send: mpsc::Sender<String>| (1..=3).for_each(|line| send.blocking_send(line.to_string()).expect("it is received"));
-    stdin::run(world, loaded, lines).await.expect("it is sent");
+    stdin::run(world, loaded, lines, futures::stream::pending()).await.expect("it is sent");
     case.server.has(&["1", "2", "3"].map(|line| format!("{{host=\"h\", job=\"one\"}} {line}")).each_ref().map(|line| &**line)).await;
     assert!(!case.path("positions.yaml").exists(), "nobody's positions are moved");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_standard_input_releases_held_lines_in_time_and_at_a_signal() {
+    use futures::StreamExt;
+    for (wait, before_signal) in [("10ms", &["a", "b"][..]), ("1h", &["a"])] {
+        let case = Case::new().await;
+        let stages = format!("[multiline: {{firstline: ., max_wait_time: {wait}}}]");
+        case.configure(&format!("  - {{job_name: a, static_configs: [labels: {{job: one}}], pipeline_stages: {stages}}}\n"));
+        let world = case.world("-stdin");
+        let loaded = world.load().expect("the configuration is right");
+        let lines = |send: mpsc::Sender<String>| {
+            ["a", "b"].into_iter().for_each(|line| send.blocking_send(line.to_owned()).expect("it is received"));
+            futures::executor::block_on(send.closed());
+        };
+        let arrived = async |lines: &[&str]| {
+            let lines: Vec<String> = lines.iter().map(|line| format!("{{job=\"one\"}} {line}")).collect();
+            case.server.has(&lines.iter().map(String::as_str).collect::<Vec<_>>()).await;
+        };
+        let stops = futures::stream::once(arrived(before_signal)).chain(futures::stream::pending());
+        stdin::run(world, loaded, lines, stops).await.expect("it is sent");
+        arrived(&["a", "b"]).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

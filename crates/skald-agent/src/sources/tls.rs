@@ -184,7 +184,9 @@ pub fn acceptor(settings: &TlsSettings<'_>, disk: &dyn Disk) -> Result<TlsAccept
             builder.with_client_cert_verifier(verifier.build().map_err(|error| wrong(error.to_string()))?)
         }
     };
-    let config = builder.with_single_cert(chain, key).map_err(|error| TlsError::Pair(error.to_string()))?;
+    let mut config = builder.with_single_cert(chain, key).map_err(|error| TlsError::Pair(error.to_string()))?;
+    // A sender that closes without ever reading them resets the connection, which loses what we have not read.
+    config.send_tls13_tickets = 0;
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 

@@ -83,7 +83,9 @@ impl Blocks {
         if let Block::Open { work, lines, .. } = block
             && *lines >= self.limits.lines
         {
-            let beginning = Box::new(work.without_line());
+            let mut beginning = Box::new(work.without_line());
+            // Pieces of a recursive stack trace are equal, and a server would store them once.
+            beginning.entry.timestamp = beginning.entry.timestamp.plus(Duration::from_nanos(1));
             released.extend(block.end(&mut self.bytes));
             *block = Block::Continued(beginning);
         }

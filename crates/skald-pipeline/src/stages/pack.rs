@@ -2,8 +2,13 @@ use crate::memo::LabelMemo;
 use crate::stage::{Build, Compiled, Options, Stage, Verdict, Work};
 use crate::{Now, StageError, Text};
 use serde::{Deserialize, Serialize};
+use skald_model::Timestamp;
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// If the last timestamp is further ahead than this, the clock was set back.
+const AHEAD_MAX: Duration = Duration::from_secs(1);
 
 /// Packs labels and the line into a JSON object, which becomes the line.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -21,7 +26,7 @@ impl Options for Pack {
         names.sort();
         names.dedup();
         let ingest_timestamp = self.ingest_timestamp.unwrap_or(true);
-        Ok(Compiled::each(Packed { names: names.into(), ingest_timestamp, memo: LabelMemo::default() }))
+        Ok(Compiled::each(Packed { names: names.into(), ingest_timestamp, last: Timestamp::MIN, memo: LabelMemo::default() }))
     }
 }
 
@@ -29,6 +34,8 @@ impl Options for Pack {
 struct Packed {
     names: Arc<[Text]>,
     ingest_timestamp: bool,
+    /// The timestamp that was set last.
+    last: Timestamp,
     memo: LabelMemo,
 }
 
@@ -48,7 +55,10 @@ impl Stage for Packed {
             labels.retain(|name, _| !self.names.iter().any(|packed| **packed == *name));
         });
         if self.ingest_timestamp {
-            work.entry.timestamp = now.wall;
+            // Many lines are processed at one instant, and a server stores equal lines with equal times once.
+            let is_taken = (now.wall..now.wall.plus(AHEAD_MAX)).contains(&self.last);
+            self.last = if is_taken { Timestamp(self.last.0 + 1) } else { now.wall };
+            work.entry.timestamp = self.last;
         }
         Verdict::Keep
     }
@@ -72,7 +82,7 @@ mod tests {
         check(
             "- pack: {labels: [pod, app, none, app]}",
             &["{app=web, pod=p1, env=prod} say \"hi\"\t", "{env=dev} x"],
-            &[r#"{env="prod"} {"app":"web","pod":"p1","_entry":"say \"hi\"\t"}"#, r#"{env="dev"} {"_entry":"x"}"#],
+            &[r#"{env="prod"} {"app":"web","pod":"p1","_entry":"say \"hi\"\t"}"#, r#"{env="dev"} @+1ns {"_entry":"x"}"#],
         );
         check("- pack:", &["{a=1} x"], &[r#"{a="1"} {"_entry":"x"}"#]);
     }

@@ -62,10 +62,8 @@ impl<'a> Message<'a> {
         let Some((priority, rest)) = read_priority(message) else {
             return Message { text: message, flaw: Some(Flaw::Priority), ..Message::default() };
         };
-        let mut read = match read_version(rest) {
-            Some((version, rest)) => Message { version: Some(version), ..read_5424(rest) },
-            None => read_3164(rest, now),
-        };
+        let versioned = read_version(rest).and_then(|(version, rest)| Some(Message { version: Some(version), ..read_5424(rest)? }));
+        let mut read = versioned.unwrap_or_else(|| read_3164(rest, now));
         read.priority = Some(priority);
         read
     }
@@ -129,7 +127,8 @@ fn read_version(rest: &str) -> Option<(u16, &str)> {
     Some((version, rest))
 }
 
-fn read_5424(header: &str) -> Message<'_> {
+/// `None` if neither a timestamp nor structured data is in its place, as in a text that begins with a number.
+fn read_5424(header: &str) -> Option<Message<'_>> {
     let mut message = Message::default();
     let mut rest = header;
     let mut field = |message: &mut Message<'_>| {
@@ -155,13 +154,14 @@ fn read_5424(header: &str) -> Message<'_> {
             message.data = data;
             text
         }
+        None if message.flaw == Some(Flaw::Timestamp) => return None,
         None => {
             message.flawed(if rest.is_empty() { Flaw::Short } else { Flaw::Data });
             rest
         }
     };
     message.text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    message
+    Some(message)
 }
 
 /// Returns the structured data and the text after it.
@@ -254,8 +254,12 @@ fn read_3164(rest: &str, now: Timestamp) -> Message<'_> {
 /// `app:` or `app[process]:`, or the latter without the colon; and what follows.
 fn read_tag(text: &str) -> Option<(&str, Option<&str>, &str)> {
     let (app, rest) = text.split_at(text.find([':', '[', ' ']).filter(|len| *len > 0)?);
+    if app.contains(['{', '"']) {
+        return None;
+    }
     if let Some(text) = rest.strip_prefix(':') {
-        return Some((app, None, text));
+        // Not a time, an address or `CEF:0`.
+        return text.chars().next().is_none_or(|next| next == ' ' || next.is_alphabetic()).then_some((app, None, text));
     }
     let (process, text) = rest.strip_prefix('[')?.split_once(']')?;
     let is_process = !process.is_empty() && !process.contains([' ', '[']);

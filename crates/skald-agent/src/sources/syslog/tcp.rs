@@ -6,6 +6,7 @@ use super::sender::Sender;
 use crate::sources::tasks::{Stop, Tasks};
 use skald_model::seam::{Connection, Listener};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -18,18 +19,24 @@ const CONNECTIONS_MAX: usize = 4096;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Silence after which a message counts as complete, although more lines could follow.
 const LINE_PAUSE: Duration = Duration::from_millis(100);
+/// How long a connection that keeps sending is read after the stop signal.
+const DRAIN_MAX: Duration = Duration::from_secs(2);
 /// Bytes read at once.
 const READ_LEN: usize = 16 << 10;
 
 /// Accepts connections until told to stop, each with a task of its own.
 pub(super) async fn accept(shared: Arc<Shared>, listener: Box<dyn Listener>, tasks: Tasks, stop: Stop) {
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let mut cut_off = pin!(after_stop(&shared, &stop, LINE_PAUSE));
     loop {
         let next = async {
             let permit = Arc::clone(&permits).acquire_owned().await.expect("nobody closes the semaphore");
             (listener.accept().await, permit)
         };
         let (accepted, permit) = tokio::select! {
+            // Connections that already wait may hold messages.
+            biased;
+            () = &mut cut_off => return,
             next = next => next,
             () = stop.told() => return,
         };
@@ -49,17 +56,22 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: Box<dyn Listener>, tas
     }
 }
 
-/// Reads a connection until EOF. Reading pauses while the intake is full, which blocks the sender.
+async fn after_stop(shared: &Shared, stop: &Stop, time: Duration) {
+    stop.told().await;
+    shared.sink.clock.sleep(time).await;
+}
+
+/// Reads a connection until EOF, or after the stop signal until it is silent. Reading pauses while the intake is full, which blocks the sender.
 async fn read(shared: Arc<Shared>, mut connection: Box<dyn Connection>, peer: SocketAddr, stop: Stop) {
     let mut sender = Sender::new(&shared, peer).await;
     let mut framer = Framer::new(shared.config.message_bytes_max());
     let mut buffer = vec![0; READ_LEN];
-    let mut idle = Box::pin(sender.idle());
+    let (mut idle, mut cut_off) = (Box::pin(sender.idle()), pin!(after_stop(&shared, &stop, DRAIN_MAX)));
     loop {
         let read = tokio::select! {
             // Read pending data before checking the timeouts.
             biased;
-            () = stop.told() => break,
+            () = &mut cut_off => break,
             () = sender.tick() => continue,
             read = connection.read(&mut buffer) => read,
             () = shared.sink.clock.sleep(LINE_PAUSE), if framer.may_be_whole() => {
@@ -68,6 +80,7 @@ async fn read(shared: Arc<Shared>, mut connection: Box<dyn Connection>, peer: So
                 }
                 continue;
             }
+            () = after_stop(&shared, &stop, LINE_PAUSE) => break,
             () = &mut idle => {
                 debug!(%peer, "syslog sender is silent, closing its connection");
                 break;

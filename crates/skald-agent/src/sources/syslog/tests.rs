@@ -175,6 +175,15 @@ async fn stopping_offers_what_was_read_and_frees_the_port() {
 }
 
 #[tokio::test]
+async fn stopping_reads_what_senders_have_sent() {
+    let world = start("{}", 10_000).await;
+    world.send(&"<13>1 - h a p m - a whole line\n".repeat(2000)).await;
+    world.source.stop().await;
+    assert_eq!(world.intake.len(), 2000);
+    assert!(world.lines(2000).await.iter().all(|line| line == "a whole line"));
+}
+
+#[tokio::test]
 async fn datagrams_are_read_and_dropped_when_too_many_wait() {
     let world = start("listen_protocol: udp", 2).await;
     world.send_datagram("<13>1 - h a p m - one").await;

@@ -27,7 +27,7 @@ fn an_entry_has_the_time_and_values_of_its_first_line_even_when_lines_are_too_ma
         bench.advance(Duration::from_nanos(1));
     }
     out.extend(bench.flush());
-    assert_eq!(show_all(&out), ["{} a\n 1\n 2", "{}  3\n 4", "{} @+5ns b"]);
+    assert_eq!(show_all(&out), ["{} a\n 1\n 2", "{} @+1ns  3\n 4", "{} @+5ns b"]);
 }
 
 #[test]

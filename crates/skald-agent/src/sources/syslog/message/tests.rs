@@ -40,6 +40,16 @@ fn messages_of_rfc_5424_are_read() {
 }
 
 #[test]
+fn text_that_only_looks_like_a_header_stays_whole() {
+    for text in ["404 not found for user bob on /index.html", "1 worker started"] {
+        assert_eq!(Message::read(&format!("<14>{text}"), NOW).text, text);
+    }
+    for text in [r#"{"a":1}"#, r#"{"a": 1}"#, "12:30:01 job done", "CEF:0|V|P", "http://x/y failed"] {
+        assert_eq!(Message::read(&format!("<13>Oct 11 22:14:15 host {text}"), NOW).text, text);
+    }
+}
+
+#[test]
 fn structured_data_is_read_without_escapes() {
     check(r#"<13>1 - h a p m [x@1 a="1" b=""][y] t"#, "user notice h a p m x@1(a=1,b=) y() |t");
     check(r#"<13>1 - h a p m [x a="q\"b\\c\]d\e" ] t"#, r#"user notice h a p m x(a=q"b\c]d\e) |t"#);
