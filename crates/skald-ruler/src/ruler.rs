@@ -12,7 +12,7 @@ use skald_model::{DiskId, TenantId};
 use skald_rpc::Querier;
 use skald_runtime::chain;
 use skald_store::ObjectStore;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -74,6 +74,13 @@ pub(crate) struct Shared {
 impl Shared {
     pub(crate) fn owns(&self, key: &Key) -> bool {
         self.share.is_mine(&key.0, self.limits.limits(&key.0).ruler_tenant_shard_size, saved::hash(key))
+    }
+
+    /// The metric names that the tenant's other groups record, on any ruler.
+    pub(crate) fn recorded_beside(&self, own: &Key) -> HashSet<String> {
+        let running = self.running.lock();
+        let others = running.iter().filter(|(key, _)| key.0 == own.0 && *key != own).map(|(_, (_, versions))| versions.borrow().clone());
+        others.flat_map(|other| other.group.rules.iter().map(|rule| rule.record.clone()).collect::<Vec<_>>()).collect()
     }
 
     /// The groups of a tenant that this ruler evaluates, by namespace and name.

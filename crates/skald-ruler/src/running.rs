@@ -200,7 +200,7 @@ impl Running {
         }
         // A tick that is tried again must not find its series ended.
         if !is_unavailable {
-            samples.extend(std::mem::take(&mut self.current.lock().orphans).into_iter().map(stale));
+            samples.extend(self.take_orphans(ruler).into_iter().map(stale));
         }
         let not_recorded = match samples.is_empty() && rules.iter().all(Rule::is_alert) {
             true => None,
@@ -217,6 +217,16 @@ impl Running {
             (state.error, state.evaluated) = (error, Some((at, took)));
         }
         !is_unavailable
+    }
+
+    /// Leaves out those whose rule may have moved to another group, where a marker would collide with its value.
+    fn take_orphans(&self, ruler: &Shared) -> BTreeSet<Texts> {
+        let mut orphans = std::mem::take(&mut self.current.lock().orphans);
+        if !orphans.is_empty() {
+            let moved = ruler.recorded_beside(&self.key);
+            orphans.retain(|series| series.get("__name__").is_none_or(|name| !moved.contains(name)));
+        }
+        orphans
     }
 
     /// Sends alerts that changed or are due for a resend, including those of failing rules.

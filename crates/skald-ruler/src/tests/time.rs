@@ -98,6 +98,18 @@ fn the_series_of_an_edited_or_removed_rule_end_unless_they_go_on() {
 }
 
 #[test]
+fn the_series_of_a_rule_that_moves_to_another_group_do_not_end() {
+    let world = World::new("ruler: {remote_write_url: 'http://prom'}");
+    world.log("1", "line", 1..9);
+    let ruler = world.start_with("{record: stays, expr: 'LINES'}, {record: moves, expr: 'LINES'}");
+    world.pass(MINUTE + 10 * SECOND);
+    world.set(&ruler, "g", "{record: stays, expr: 'LINES'}");
+    world.set(&ruler, "h", "{record: moves, expr: 'LINES'}");
+    world.pass(MINUTE);
+    assert_eq!(world.samples("prom").iter().map(|sample| sample.2).collect::<Vec<_>>(), [1.0; 4]);
+}
+
+#[test]
 fn alerts_stay_alive_while_a_query_hangs() {
     let world = World::new("ruler: {alertmanager_url: 'http://am'}");
     world.log("1", "line", [1]);
