@@ -44,7 +44,14 @@ impl RetentionClock {
         let (clock, at) = (seams.clock.now(), seams.clock.monotonic());
         let known = *self.reached.lock();
         let before = known.or_else(|| self.read(seams).map(|time| Reached { time, at }));
-        let before = before.unwrap_or_else(|| Reached { time: self.first(newest, at, clock), at });
+        let started = self.empty_start.map(|start| follow(start.time, at.saturating_sub(start.at), clock));
+        // Either may be far too early alone: the newest day after an import of old logs, and the start without a hardware clock.
+        let first = started.max(newest).map_or(clock, |first| first.min(clock));
+        if before.is_none() && newest.is_none() {
+            // Nothing is stored yet, so there is time to correct the date.
+            return first;
+        }
+        let before = before.unwrap_or(Reached { time: first, at });
         let time = follow(before.time, at.saturating_sub(before.at), clock);
         *self.reached.lock() = Some(Reached { time, at });
         if known.is_none() && time.plus(LAG_TOLD) < clock {
@@ -53,13 +60,6 @@ impl RetentionClock {
         }
         self.keep(seams, time).await;
         time.min(clock)
-    }
-
-    /// Where the clock begins: at the newest stored day or at an empty start, whichever is later. Either may be far too early alone, the
-    /// one after an import of old logs and the other on a machine without a hardware clock.
-    fn first(&self, newest: Option<Timestamp>, at: Duration, clock: Timestamp) -> Timestamp {
-        let started = self.empty_start.map(|start| follow(start.time, at.saturating_sub(start.at), clock));
-        newest.map_or(clock, |newest| started.map_or(newest, |started| started.max(newest)).min(clock))
     }
 
     fn read(&self, seams: &Seams) -> Option<Timestamp> {

@@ -102,7 +102,7 @@ impl Inspector {
     /// Tables that have no file left, although their hash chain says that they should.
     pub async fn vanished_tables(&self) -> Vec<TableId> {
         let mut vanished = Vec::new();
-        for table in self.catalog.chained_tables().into_iter().filter(|table| self.catalog.known_table(table).is_none()) {
+        for table in self.catalog.unconfirmed_tables().into_iter().filter(|table| self.catalog.known_table(table).is_none()) {
             // One that cannot be looked at is kept, so that the caller's next step fails and says why.
             if !self.missing(&table).await.is_ok_and(|missing| missing.is_empty()) {
                 vanished.push(table);

@@ -56,8 +56,8 @@ impl Compactor {
     async fn remove(&self, table: &TableId, rule: &Rule) {
         let (TableId { tenant, day }, reason) = (table, rule.reason());
         match self.catalog.remove_day(tenant, *day, &self.publisher).await {
-            // Another process removed it.
-            Ok(0) => {}
+            // Another process removed it, or its manifest was unreadable.
+            Ok(0) => self.record_removal(table).await,
             Ok(bytes) => {
                 self.metrics.removed(reason, bytes);
                 info!(%tenant, %day, bytes, reason, %rule, "removed a day of data objects");

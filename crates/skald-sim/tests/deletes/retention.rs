@@ -11,10 +11,7 @@ fn keeping(hours: u32, streams: &[(&str, u32)]) -> Server {
     world.limits.retention_period = hours * HOUR;
     world.limits.retention_stream = streams.iter().map(rule).collect();
     world.config.compactor.retention_delete_delay = 72 * HOUR;
-    let server = Server::start(world);
-    // Sets the clock of retention.
-    server.compact_after(0);
-    server
+    Server::start(world)
 }
 
 fn without_retention(world: &mut World) {
@@ -111,6 +108,7 @@ fn a_wrong_date_at_the_first_start_neither_stalls_retention_nor_lets_it_jump() {
         world.limits.retention_period = 3 * HOUR;
         world.clock.set_wall(wrong);
         let server = Server::start(world);
+        server.compact_after(0);
         server.world.clock.set_wall(at(30));
         server.store("a1 a29");
         server.compact_after(0);

@@ -1,25 +1,32 @@
 //! Warns readers of objects that vanished before their table was listed. No listing or manifest need name them, but the hash chain does.
 //!
-//! A table is compared with its chain when a query first covers it, and again after a listing has taken objects from it. Otherwise an object
-//! that vanishes later is still live here, and fails when it is read.
+//! A table is compared with its chain when a query first covers it, and again after a listing may have taken objects from it. Otherwise an
+//! object that vanishes later is still live here, and fails when it is read.
 
 use super::{Catalog, Table};
 use crate::chain::chain;
 use crate::hash_chain::{self, ChainError, History, Snapshot};
 use crate::manifest::LoadError;
+use crate::within::within;
 use crate::{StoreError, TableId};
 use futures::future::join_all;
 use parking_lot::Mutex;
-use skald_model::{Day, TenantId};
-use std::collections::{BTreeMap, HashSet};
-use std::ops::RangeInclusive;
+use skald_model::{Day, TenantId, TimeRange, Timestamp};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
-use tracing::warn;
+use tracing::{debug, warn};
 
 /// Time before a table with losses, or with an unreadable chain, is compared again.
 const PAUSE: Duration = Duration::from_secs(60);
+/// How long a query waits for a comparison. It may need nothing else from the store.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// So many days before a tenant's oldest table are compared. Chains outlive retention, so there are ever more of them.
+const EARLIER_DAYS: usize = 31;
+/// An object is taken to have no entry that is later than its record in the chain by more than this. So a loss in the morning does not
+/// fail the rules until midnight.
+const AHEAD_MAX: Duration = Duration::from_secs(3600);
 
 /// The tables that may have a chain and are not known to agree with it.
 #[derive(Default)]
@@ -29,78 +36,99 @@ pub(super) struct Unconfirmed(Mutex<BTreeMap<TableId, Arc<AsyncMutex<Comparison>
 struct Comparison {
     /// Monotonic time.
     due: Duration,
-    lost: Vec<String>,
+    lost: Lost,
 }
 
+/// Names of objects, and when the chain recorded them.
+type Lost = BTreeMap<String, Timestamp>;
+
 impl Unconfirmed {
+    /// Call after changing the table. A comparison that is under way then no longer counts.
     pub(super) fn add(&self, id: TableId) {
-        self.0.lock().entry(id).or_default();
+        self.0.lock().insert(id, Arc::default());
+    }
+
+    fn confirm(&self, id: &TableId, by: &Arc<AsyncMutex<Comparison>>) {
+        let mut all = self.0.lock();
+        if all.get(id).is_some_and(|current| Arc::ptr_eq(current, by)) {
+            all.remove(id);
+        }
     }
 }
 
 impl Catalog {
-    /// Notes the days of a tenant that have a hash chain, with or without files.
+    /// Lists and notes the days of a tenant that have a hash chain.
     pub(super) async fn find_chains(&self, tenant: &TenantId) -> Result<(), StoreError> {
-        let days = hash_chain::chained_days(self.store.as_ref(), tenant).await?;
-        days.into_iter().for_each(|day| self.unconfirmed.add(TableId { tenant: tenant.clone(), day }));
+        self.note_chains(tenant, &hash_chain::chained_days(self.store.as_ref(), tenant).await?);
         Ok(())
     }
 
-    /// The tables that have a hash chain, as long as no query has run.
-    pub fn chained_tables(&self) -> Vec<TableId> {
+    /// Call once the tenant's tables are known.
+    pub(super) fn note_chains(&self, tenant: &TenantId, days: &BTreeSet<Day>) {
+        let oldest = self.live.read().get(tenant).and_then(|tables| tables.keys().next().copied());
+        let earlier = oldest.map_or(days.len(), |oldest| days.range(..oldest).count());
+        for day in days.iter().skip(earlier.saturating_sub(EARLIER_DAYS)) {
+            self.unconfirmed.add(TableId { tenant: tenant.clone(), day: *day });
+        }
+    }
+
+    /// The tables that are still to be compared with their hash chain, or lack objects.
+    pub fn unconfirmed_tables(&self) -> Vec<TableId> {
         self.unconfirmed.0.lock().keys().cloned().collect()
     }
 
-    /// Gives each of `days` that lacks objects a problem, adding it to `tables` if it has none left. `tables` are sorted by day.
-    pub(super) async fn mark_losses(&self, tenant: &TenantId, days: RangeInclusive<Day>, tables: &mut Vec<Arc<Table>>) {
-        let [first, last] = [days.start(), days.end()].map(|day| TableId { tenant: tenant.clone(), day: *day });
-        let open: Vec<_> = self.unconfirmed.0.lock().range(first..=last).map(|(id, state)| (id.clone(), state.clone())).collect();
+    /// Gives each day of `range` that lacks objects a problem, adding it to `tables` if it has none left. `tables` are sorted by day.
+    pub(super) async fn mark_losses(&self, tenant: &TenantId, range: TimeRange, tables: &mut Vec<Arc<Table>>) {
+        let [first, last] = [range.start, Timestamp(range.end.0 - 1)].map(|at| TableId { tenant: tenant.clone(), day: Day::of(at) });
+        let mut open: Vec<_> = self.unconfirmed.0.lock().range(first..=last).map(|(id, state)| (id.clone(), state.clone())).collect();
         let place = |tables: &[Arc<Table>], id: &TableId| tables.binary_search_by_key(&id.day, |table| table.id.day);
-        let counts = open.iter().map(|(id, state)| self.count_lost(id, state, place(tables, id).ok().map(|at| &*tables[at])));
-        let counts = join_all(counts).await;
-        for ((id, _), objects) in open.into_iter().zip(counts).filter(|(_, objects)| *objects > 0) {
-            let at = place(tables, &id).unwrap_or_else(|at| {
-                tables.insert(at, Arc::new(Table::new(id.clone())));
-                at
-            });
-            Arc::make_mut(&mut tables[at]).problem = Some(Arc::new(LoadError::Lost { table: id, objects }));
+        open.retain(|(id, _)| !place(tables, id).is_ok_and(|at| tables[at].problem.is_some()));
+        let found = join_all(open.iter().map(|(id, state)| self.lost(id, state))).await;
+        for ((id, _), lost) in open.into_iter().zip(found) {
+            let objects = lost.values().filter(|recorded| range.start <= recorded.plus(AHEAD_MAX)).count();
+            if objects > 0 {
+                let at = place(tables, &id).unwrap_or_else(|at| {
+                    tables.insert(at, Arc::new(Table::new(id.clone())));
+                    at
+                });
+                Arc::make_mut(&mut tables[at]).problem = Some(Arc::new(LoadError::Lost { table: id, objects }));
+            }
         }
     }
 
     /// One caller compares, the others wait.
-    async fn count_lost(&self, id: &TableId, state: &AsyncMutex<Comparison>, table: Option<&Table>) -> usize {
-        if table.is_some_and(|table| table.problem.is_some()) {
-            return 0;
-        }
-        let live: HashSet<&String> = table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect();
-        let mut state = state.lock().await;
+    async fn lost(&self, id: &TableId, comparison: &Arc<AsyncMutex<Comparison>>) -> Lost {
+        let mut state = comparison.lock().await;
         if state.due <= self.clock.monotonic() {
-            let _place = self.loads.acquire().await;
-            match self.find_lost(id, &live, &state.lost).await {
-                Ok(lost) => {
+            match within(self.clock.as_ref(), PATIENCE, self.compare(id, &state.lost)).await {
+                Some(Ok(lost)) => {
                     if lost.is_empty() {
-                        self.unconfirmed.0.lock().remove(id);
+                        self.unconfirmed.confirm(id, comparison);
                     }
                     state.lost = lost;
                 }
-                Err(error) => warn!(table = %id, error = chain(&error), "cannot see in the hash chain whether a table has lost objects"),
+                Some(Err(error)) => warn!(table = %id, error = chain(&error), "cannot see in the hash chain whether a table lacks objects"),
+                None => debug!(table = %id, "the hash chain was not read in time, trying again later"),
             }
             state.due = self.clock.monotonic() + PAUSE;
         }
-        state.lost.iter().filter(|name| !live.contains(name)).count()
+        state.lost.clone()
     }
 
     /// Objects of `before` that were put back still count as lost until the table has them.
-    async fn find_lost(&self, id: &TableId, live: &HashSet<&String>, before: &[String]) -> Result<Vec<String>, ChainError> {
-        let store = self.store.as_ref();
+    async fn compare(&self, id: &TableId, before: &Lost) -> Result<Lost, ChainError> {
+        let _place = self.loads.acquire().await;
+        let (store, table) = (self.store.as_ref(), self.known_table(id));
+        let live: HashSet<&String> = table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect();
         if History::of(&hash_chain::read(store, id).await?, &[]).live().all(|name| live.contains(name)) {
-            return Ok(Vec::new());
+            return Ok(Lost::new());
         }
         // Most likely a compactor has changed the table since it was listed.
         let snapshot = Snapshot::read(store, id).await?;
-        let (stored, mut lost) = (snapshot.live(), snapshot.missing());
-        lost.extend(before.iter().filter(|name| stored.contains(*name)).cloned());
-        lost.retain(|name| !live.contains(name));
+        let (stored, mut lost) = (snapshot.live(), before.clone());
+        lost.retain(|name, _| stored.contains(name));
+        lost.extend(snapshot.missing().into_iter().map(|name| (name.clone(), snapshot.history.objects[&name].since)));
+        lost.retain(|name, _| !live.contains(name));
         Ok(lost)
     }
 }

@@ -45,7 +45,7 @@ use skald_block::{EncodedObject, FilterPage, ObjectSummary};
 use skald_model::seam::Clock;
 use skald_model::{Day, DiskId, ErrorKind, Generation, TenantId, TimeRange, Timestamp};
 use slot::{Listed, ManifestState, Slot};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -139,10 +139,13 @@ impl Catalog {
     pub async fn open(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics) -> Result<Self, StoreError> {
         let catalog = Catalog::empty(store, clock, sizes, metrics);
         let mut tables: BTreeMap<TableId, Listing> = BTreeMap::new();
+        let mut chains: BTreeMap<TenantId, BTreeSet<Day>> = BTreeMap::new();
         for meta in catalog.store.list("").await? {
             if meta.name.starts_with('~') {
                 // Internal objects, such as chains, owner records and probes.
-                hash_chain::table_of(&meta.name).into_iter().for_each(|id| catalog.unconfirmed.add(id));
+                if let Some(TableId { tenant, day }) = hash_chain::table_of(&meta.name) {
+                    chains.entry(tenant).or_default().insert(day);
+                }
                 continue;
             }
             match meta.name.parse::<TableFile>() {
@@ -158,6 +161,7 @@ impl Catalog {
             live.entry(id.tenant).or_default().insert(id.day, slot);
         }
         drop(live);
+        chains.iter().for_each(|(tenant, days)| catalog.note_chains(tenant, days));
         Ok(catalog)
     }
 

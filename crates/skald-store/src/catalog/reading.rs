@@ -11,7 +11,7 @@ use crate::chain::chain;
 use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
 use crate::{ObjectName, ObjectStore, StoreError, TableId};
 use bytes::Bytes;
-use futures::future::{BoxFuture, join_all, try_join};
+use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use skald_model::seam::Clock;
 use skald_model::{Day, TenantId, TimeRange, Timestamp};
@@ -92,7 +92,7 @@ impl Catalog {
             Some(reading) => self.listed_and_told(reading, tenant, first, last, told).await,
             None => self.tables(tenant, range).await,
         };
-        self.mark_losses(tenant, first..=last, &mut tables).await;
+        self.mark_losses(tenant, range, &mut tables).await;
         tables
     }
 
@@ -198,7 +198,9 @@ impl Catalog {
     /// Finds the days of a tenant that have a table.
     async fn list_tenant(&self, tenant: &TenantId) -> Result<Vec<Day>, LoadError> {
         let failed = |source| LoadError::List { table: TableId { tenant: tenant.clone(), day: Day(0) }, source };
-        try_join(self.find_days(tenant), self.find_chains(tenant)).await.map(|(days, ())| days).map_err(failed)
+        let days = self.find_days(tenant).await.map_err(failed)?;
+        self.find_chains(tenant).await.map_err(failed)?;
+        Ok(days)
     }
 
     fn known_days(&self, tenant: &TenantId, first: Day, last: Day) -> Vec<Day> {

@@ -192,5 +192,40 @@ fn a_merge_between_the_listing_and_the_chain_is_no_loss() {
     world.merge(&writer);
     block_on(writer.record(&table("t"))).expect("in memory");
     world.clock.advance(Duration::from_secs(100));
-    assert_eq!((problems(&reader, DAY.range()), reader.chained_tables()), (vec![], vec![]));
+    assert_eq!((problems(&reader, DAY.range()), reader.unconfirmed_tables()), (vec![], vec![]));
+}
+
+#[test]
+fn a_loss_is_no_problem_for_a_range_long_after_the_object_was_sealed() {
+    let world = World::new();
+    sealed(&world);
+    block_on(world.memory.delete(&name("t", 1).to_string())).expect("in memory");
+    let from = |minutes: u64| TimeRange::new(world.clock.now().plus(Duration::from_secs(60 * minutes)), DAY.range().end);
+    let catalog = world.open();
+    assert_eq!([60, 61].map(|minutes| problems(&catalog, from(minutes)).len()), [1, 0]);
+}
+
+#[test]
+fn a_chain_that_does_not_come_delays_one_query_a_little() {
+    let world = World::new();
+    sealed(&world);
+    let (catalog, begun) = (world.open(), world.clock.monotonic());
+    world.store.inject(Fault::Hang.on(Operation::Get).inside("~chain/"));
+    for _ in 0..2 {
+        assert_eq!(world.clock.drive(catalog.tables_beside(&tenant("t"), DAY.range(), &Told::NOTHING))[0].objects.len(), 2);
+    }
+    assert_eq!(world.clock.monotonic() - begun, Duration::from_secs(5));
+}
+
+#[test]
+fn only_a_month_of_the_chains_before_the_oldest_table_is_noted() {
+    let world = World::new();
+    world.flush(&world.open(), "t", 0..1);
+    for day in (DAY.0 - 100..DAY.0 + 50).map(Day) {
+        block_on(world.memory.put(&format!("~chain/t/{day}/1"), Bytes::new())).expect("in memory");
+    }
+    for catalog in [world.open(), world.open_bucket()] {
+        let days: Vec<_> = catalog.unconfirmed_tables().iter().map(|table| table.day.0 - DAY.0).collect();
+        assert_eq!(days, (-31..50).collect::<Vec<_>>());
+    }
 }
