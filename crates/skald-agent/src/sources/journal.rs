@@ -68,7 +68,7 @@ impl JournalSource {
         // A cursor without a timestamp is used as is.
         let is_too_old = resume.as_deref().and_then(cursor_time).is_some_and(|time| time < oldest);
         if is_too_old {
-            warn!(job, "the saved place in the journal is older than max_age, skipping the entries that are too");
+            warn!(job, "the saved place in the journal is older than max_age; reading from max_age on");
         }
         let labels = label_set(&config.labels);
         let cursor = Arc::new(Mutex::new(resume.filter(|_| !is_too_old)));

@@ -32,9 +32,12 @@ fn names(catalog: &Catalog, told: &Told) -> Vec<ObjectName> {
 fn a_table_is_listed_when_it_is_asked_for_and_again_once_ingesters_do_not_tell_of_all_since() {
     let world = World::new();
     let (writer, reader) = (world.open(), reader(&world, &Arc::default()));
-    let before = world.store.traffic(Operation::List).requests;
-    // Each time the table's folder and that of its chain.
-    let listings = || (world.store.traffic(Operation::List).requests - before).div_ceil(2);
+    let (folder, mut count) = (format!("{}/", table("t")), 0);
+    world.store.take_calls();
+    let mut listings = || {
+        count += world.store.take_calls().iter().filter(|(operation, name)| *operation == Operation::List && *name == folder).count();
+        count
+    };
     world.flush(&writer, "t", 1..3);
     assert_eq!(listings(), 0, "nothing is listed at the start");
     assert_eq!((names(&reader, &told(&[], 7200)).len(), listings()), (2, 1));
