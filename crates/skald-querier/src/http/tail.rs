@@ -123,6 +123,8 @@ async fn serve(querier: &Querier, caller: &Caller, wanted: Wanted, socket: WebSo
         () = say_goodbye(end, &mut writer, &mut frames) => {}
         () = querier.clock().sleep(CLOSE_WAIT) => {}
     }
+    // A stopping process exits as soon as no tail runs, so the tail's log line comes first.
+    drop(ending);
     drop(running);
 }
 
