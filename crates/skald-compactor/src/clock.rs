@@ -6,7 +6,7 @@
 
 use parking_lot::Mutex;
 use skald_model::Timestamp;
-use skald_model::seam::{Seams, run_blocking};
+use skald_model::seam::{Disk, Seams, run_blocking};
 use skald_runtime::chain;
 use skald_store::{clock_file, replace_file};
 use std::path::{Path, PathBuf};
@@ -17,12 +17,15 @@ use tracing::{info, warn};
 const CATCH_UP: u32 = 24;
 /// A longer lag is logged.
 const LAG_TOLD: Duration = Duration::from_secs(3600);
+/// The file has one of these words and Unix seconds: the time that retention has reached, or a time at which nothing was stored yet.
+const REACHED: &str = "retention";
+const EMPTY: &str = "empty";
 
 /// A persistent clock that limits how fast retention advances.
 pub(crate) struct RetentionClock {
     file: PathBuf,
     reached: Mutex<Option<Reached>>,
-    /// The start of the process, if it had nothing stored that a wrong clock could cost.
+    /// The latest known time, up to the start of the process, at which nothing was stored that a wrong clock could cost.
     empty_start: Option<Reached>,
 }
 
@@ -35,20 +38,25 @@ struct Reached {
 
 impl RetentionClock {
     pub(crate) fn new(data_dir: &Path, is_store_empty: bool, seams: &Seams) -> Self {
-        let empty_start = is_store_empty.then(|| Reached { time: seams.clock.now(), at: seams.clock.monotonic() });
-        RetentionClock { file: clock_file(data_dir), reached: Mutex::default(), empty_start }
+        let (file, disk) = (clock_file(data_dir), seams.disk.as_ref());
+        let empty = if is_store_empty { Some(seams.clock.now()) } else { read(disk, &file, EMPTY) };
+        if is_store_empty && read(disk, &file, REACHED).is_none() {
+            write(disk, &file, EMPTY, seams.clock.now());
+        }
+        RetentionClock { file, reached: Mutex::default(), empty_start: empty.map(|time| Reached { time, at: seams.clock.monotonic() }) }
     }
 
     /// The current retention time. `newest` is the end of the newest stored day.
     pub(crate) async fn now(&self, seams: &Seams, newest: Option<Timestamp>) -> Timestamp {
         let (clock, at) = (seams.clock.now(), seams.clock.monotonic());
         let known = *self.reached.lock();
-        let before = known.or_else(|| self.read(seams).map(|time| Reached { time, at }));
+        let before = known.or_else(|| read(seams.disk.as_ref(), &self.file, REACHED).map(|time| Reached { time, at }));
         let started = self.empty_start.map(|start| follow(start.time, at.saturating_sub(start.at), clock));
         // Either may be far too early alone: the newest day after an import of old logs, and the start without a hardware clock.
         let first = started.max(newest).map_or(clock, |first| first.min(clock));
         if before.is_none() && newest.is_none() {
             // Nothing is stored yet, so there is time to correct the date.
+            self.keep(seams, EMPTY, clock).await;
             return first;
         }
         let before = before.unwrap_or(Reached { time: first, at });
@@ -58,23 +66,25 @@ impl RetentionClock {
             let hours = (clock.0 - time.0) / 3_600_000_000_000;
             info!(hours, "the clock is ahead of the last run of retention, which catches up by a day in each hour");
         }
-        self.keep(seams, time).await;
+        self.keep(seams, REACHED, time).await;
         time.min(clock)
     }
 
-    fn read(&self, seams: &Seams) -> Option<Timestamp> {
-        let bytes = seams.disk.read(&self.file).ok()?;
-        let seconds = std::str::from_utf8(&bytes).ok()?.strip_prefix("retention ")?.trim_end();
-        seconds.parse().ok().map(Timestamp::from_secs)
-    }
-
-    async fn keep(&self, seams: &Seams, time: Timestamp) {
+    async fn keep(&self, seams: &Seams, word: &'static str, time: Timestamp) {
         let (disk, file) = (seams.disk.clone(), self.file.clone());
-        let text = format!("retention {}\n", time.0 / 1_000_000_000);
-        let written = run_blocking(seams.spawner.as_ref(), move || replace_file(disk.as_ref(), &file, text.as_bytes())).await;
-        if let Ok(Err(error)) = written {
-            warn!(error = chain(&error), "cannot keep the time of retention, which will be late after the next start");
-        }
+        // An error means that the process is stopping.
+        let _ = run_blocking(seams.spawner.as_ref(), move || write(disk.as_ref(), &file, word, time)).await;
+    }
+}
+
+fn read(disk: &dyn Disk, file: &Path, word: &str) -> Option<Timestamp> {
+    let bytes = disk.read(file).ok()?;
+    std::str::from_utf8(&bytes).ok()?.strip_prefix(word)?.trim().parse().ok().map(Timestamp::from_secs)
+}
+
+fn write(disk: &dyn Disk, file: &Path, word: &str, time: Timestamp) {
+    if let Err(error) = replace_file(disk, file, format!("{word} {}\n", time.0 / 1_000_000_000).as_bytes()) {
+        warn!(error = chain(&error), "cannot keep the time of retention, which will be late after the next start");
     }
 }
 

@@ -92,13 +92,19 @@ fn expired_entries_push_no_day_over_the_size() {
 
 #[test]
 fn old_logs_in_a_new_store_do_not_set_the_clock_of_retention_back() {
-    let mut world = world(1);
-    world.limits.retention_period = 24 * HOUR;
-    world.clock.advance(100 * HOUR);
-    let server = Server::start(world);
-    server.store("a1");
-    server.compact_after(0);
-    assert_eq!(server.shown(), "");
+    for (is_idle_first, restarts) in [(false, false), (false, true), (true, true)] {
+        let mut world = world(1);
+        world.limits.retention_period = 24 * HOUR;
+        world.clock.advance(if is_idle_first { Duration::ZERO } else { 100 * HOUR });
+        let server = Server::start(world);
+        if is_idle_first {
+            server.compact_after(100);
+        }
+        server.store("a1");
+        let server = if restarts { server.restart(|_| {}) } else { server };
+        server.compact_after(0);
+        assert_eq!(server.shown(), "");
+    }
 }
 
 #[test]
