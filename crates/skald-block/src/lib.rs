@@ -56,7 +56,7 @@ pub use merge::{MergeError, Merged, merge_rows, slice_rows};
 pub use rewrite::{parts_of, rewrite_part};
 pub use streams::StreamTable;
 pub use trailer::{Section, Trailer};
-pub use verify::verify_object;
+pub use verify::{verify_checksums, verify_object};
 pub use windows::WindowDigests;
 pub use writer::{EncodedObject, ObjectWriter, WriterOptions};
 

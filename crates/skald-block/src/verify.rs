@@ -29,6 +29,24 @@ pub fn verify_object(object: &Bytes) -> Vec<FormatError> {
     found
 }
 
+/// Finds any damaged byte of an object without decoding its blocks, which is much cheaper than [`verify_object`].
+///
+/// # Errors
+/// The first damaged part.
+pub fn verify_checksums(object: &Bytes) -> Result<(), FormatError> {
+    if !object.starts_with(&MAGIC) {
+        return Err(FormatError::Magic { part: Part::Header, offset: 0 });
+    }
+    let trailer = Trailer::parse(object, object.len() as u64)?;
+    let footer = Footer::parse(&trailer, slice(object, trailer.footer_range()))?;
+    let filters = footer.filters.as_ref().map_err(FormatError::clone)?;
+    for page in 0..filters.pages() {
+        filters.parse_page(page, &object.slice_ref(slice(object, filters.page_range(page))))?;
+    }
+    let mut extents = footer.blocks.iter().flat_map(BlockEntry::extents).chain([&footer.streams]).chain(&footer.digests);
+    extents.try_for_each(|extent| extent.check(slice(object, extent.range())).map(drop))
+}
+
 /// Without a valid footer, only the sections can be checked.
 fn verify_sections(object: &Bytes, trailer: &Trailer, found: &mut Vec<FormatError>) {
     for section in Section::ALL {

@@ -1,7 +1,9 @@
 //! Tests of specific kinds of corruption, and of the assumptions behind the long corruption tests in `skald-fuzz`.
 
 use bytes::Bytes;
-use skald_block::{FormatError, ObjectInfo, ObjectWriter, Part, Trailer, WriterOptions, parts_of, rewrite_part, verify_object};
+use skald_block::{
+    FormatError, ObjectInfo, ObjectWriter, Part, Trailer, WriterOptions, parts_of, rewrite_part, verify_checksums, verify_object,
+};
 use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use std::sync::LazyLock;
 
@@ -54,6 +56,16 @@ fn a_part_rewritten_as_it_was_is_sound() {
     for part in parts_of(&OBJECT).expect("sound") {
         let object = rewrite_part(&OBJECT, part, |_| {}).expect("sound");
         assert_eq!(verify_object(&object), [], "{part}");
+    }
+}
+
+#[test]
+fn checksums_alone_find_damage_in_any_byte() {
+    assert_eq!(verify_checksums(&OBJECT), Ok(()));
+    for at in 0..OBJECT.len() {
+        let mut bytes = OBJECT.to_vec();
+        bytes[at] ^= 1 << (at % 8);
+        assert!(verify_checksums(&bytes.into()).is_err(), "byte {at}");
     }
 }
 

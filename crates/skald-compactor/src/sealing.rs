@@ -3,7 +3,7 @@
 use crate::Compactor;
 use skald_model::ErrorKind;
 use skald_runtime::chain;
-use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Snapshot, Step, hash_object};
+use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Step, hash_if_sound, hash_object};
 use skald_store::{Merge, TableId};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -40,8 +40,12 @@ impl Compactor {
             if !self.catalog.is_stored(object) || history.hash_of(&object.path).is_some() || is_late() {
                 continue;
             }
-            match hash_object(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
-                Ok(hash) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
+            match hash_if_sound(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
+                Ok(Ok(hash)) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
+                Ok(Err(damage)) => {
+                    self.metrics.chain_failures.inc();
+                    error!(object = object.path, error = chain(&damage), "a data object is damaged and is not sealed");
+                }
                 // Missing or truncated. Queries and `skald verify` report that.
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {}
                 Err(error) => return Err(error),
@@ -67,22 +71,21 @@ impl Compactor {
         }
     }
 
-    /// Records the removal of a whole day. Objects that it had lost before would be gone by now as well, so they are written off.
-    pub(crate) async fn record_removal(&self, id: &TableId) {
-        let store = self.catalog.store().as_ref();
-        let write_off = async {
-            let step =
-                Step { written_off: Snapshot::read(store, id).await?.missing(), ..Step::new(Reason::Retention, Vec::new(), Vec::new()) };
-            if !step.written_off.is_empty() {
-                hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
-            }
-            Ok(())
+    /// Writes off the objects that a day has lost. Call before removing the day: they would be gone with it, and nothing looks at it later.
+    /// A damaged chain tells of no loss.
+    pub(crate) async fn write_off_losses(&self, id: &TableId) -> Result<(), ChainError> {
+        let history = match self.catalog.record(id).await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => return Ok(()),
+            history => history?,
         };
-        if self.record(id).await.is_some_and(|history| history.expected().next().is_some())
-            && let Err(error) = write_off.await
-        {
-            self.note_chain_failure(id, &error);
+        let (store, table) = (self.catalog.store().as_ref(), self.catalog.known_table(id));
+        let live: HashSet<&String> = table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect();
+        let written_off: Vec<String> = history.expected().filter(|name| !live.contains(name)).cloned().collect();
+        if !written_off.is_empty() {
+            let step = Step { written_off, ..Step::new(Reason::Retention, Vec::new(), Vec::new()) };
+            hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
         }
+        Ok(())
     }
 
     /// Compares the sources of merges with their recorded hashes. One that differs is hashed again from the store, since only the cached copy may be

@@ -55,17 +55,22 @@ impl Compactor {
 
     async fn remove(&self, table: &TableId, rule: &Rule) {
         let (TableId { tenant, day }, reason) = (table, rule.reason());
-        match self.catalog.remove_day(tenant, *day, &self.publisher).await {
-            // Another process removed it, or its manifest was unreadable.
-            Ok(0) => self.record_removal(table).await,
+        let removed = match self.write_off_losses(table).await {
+            Ok(()) => self.catalog.remove_day(tenant, *day, &self.publisher).await.map_err(|error| chain(&error)),
+            Err(error) => Err(chain(&error)),
+        };
+        match removed {
             Ok(bytes) => {
-                self.metrics.removed(reason, bytes);
-                info!(%tenant, %day, bytes, reason, %rule, "removed a day of data objects");
-                self.record_removal(table).await;
+                // Zero if another process removed it, or its manifest was unreadable.
+                if bytes > 0 {
+                    self.metrics.removed(reason, bytes);
+                    info!(%tenant, %day, bytes, reason, %rule, "removed a day of data objects");
+                }
+                self.record(table).await;
             }
             Err(error) => {
                 self.metrics.retention_failures.inc();
-                warn!(%tenant, %day, error = chain(&error), "cannot remove a day of data objects, trying again later");
+                warn!(%tenant, %day, error, "cannot remove a day of data objects, trying again later");
             }
         }
     }

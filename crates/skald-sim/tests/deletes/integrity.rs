@@ -43,6 +43,23 @@ fn an_altered_object_is_named_and_neither_rebuild_nor_merge_hides_it() {
 }
 
 #[test]
+fn damage_before_the_seal_is_not_sealed_in() {
+    let server = Server::start(world(1));
+    server.store("a25");
+    let name = server.live().remove(0);
+    let sound = server.read(&name);
+    let mut damaged = sound.to_vec();
+    damaged[10] ^= 1;
+    server.run(server.files().put(&name, damaged.into())).expect("the disk works");
+    server.run(server.compactor.seal_objects(Duration::MAX));
+    assert!(matches!(server.findings()[..], [Finding::Damaged(_)]), "{:?}", server.findings());
+    server.run(server.files().put(&name, sound)).expect("the disk works");
+    let server = server.restart(|_| {});
+    server.run(server.compactor.seal_objects(Duration::MAX));
+    assert_eq!((server.findings(), server.verify(TimeRange::ALL, &[])[&Day::of(at(25))].objects), (vec![], 1));
+}
+
+#[test]
 fn lost_objects_are_named_also_after_a_rebuild() {
     let (server, live) = sealed();
     server.remove(&live);
@@ -122,6 +139,30 @@ fn a_loss_is_no_longer_warned_of_once_retention_has_removed_its_day() {
     server.store("a3");
     server.settle();
     assert_eq!(server.restart(|_| {}).shown(), "a3");
+}
+
+#[test]
+fn a_loss_goes_with_its_day_wherever_the_removal_is_interrupted() {
+    for step in 0.. {
+        let mut world = world(1);
+        let bucket = add_bucket(&mut world);
+        let server = Server::start(world);
+        ["a1", "a2"].into_iter().for_each(|line| server.store(line));
+        server.run(server.compactor.seal_objects(Duration::MAX));
+        server.remove(&server.live()[..1]);
+        let server = server.restart(|world| world.limits.retention_period = HOUR);
+        let before = bucket.requests();
+        bucket.inject(skald_store::Fault::Fail.always().after(step));
+        server.run(server.compactor.apply_retention());
+        let was_whole = bucket.requests() - before <= u64::from(step);
+        bucket.clear();
+        let server = server.restart(|_| {});
+        server.settle();
+        assert_eq!(server.restart(|_| {}).warnings(), [""; 0], "step {step}");
+        if was_whole {
+            break;
+        }
+    }
 }
 
 #[test]

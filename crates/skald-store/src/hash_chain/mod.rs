@@ -14,7 +14,7 @@ mod verify;
 
 pub use change::{Change, Hash, ObjectRecord, Reason, Step};
 pub use history::{History, Known};
-pub use stored::{ChainError, FOLDER, Snapshot, append, days, folder, hash_object, read};
+pub use stored::{ChainError, FOLDER, Snapshot, append, days, folder, hash_if_sound, hash_object, read};
 pub(crate) use stored::{chained_days, table_of};
 pub use text::{Chain, ChainDamage, Head};
 pub use verify::{DayReport, Finding, verify};

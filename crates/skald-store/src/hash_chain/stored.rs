@@ -4,6 +4,7 @@ use super::{Chain, ChainDamage, Change, Hash, Head, History};
 use crate::manifest::{LoadError, TableFiles, load_table};
 use crate::{Numbered, NumberedError, ObjectStore, StoreError, TableId};
 use sha2::{Digest, Sha256};
+use skald_block::{FormatError, verify_checksums};
 use skald_model::seam::{CpuPool, run_on_pool};
 use skald_model::{Day, ErrorKind, TenantId};
 use std::collections::BTreeSet;
@@ -178,6 +179,24 @@ pub(crate) async fn chained_days(store: &dyn ObjectStore, tenant: &TenantId) -> 
 
 async fn days_in(store: &dyn ObjectStore, folder: &str) -> Result<BTreeSet<Day>, StoreError> {
     Ok(store.folders(folder).await?.iter().filter_map(|day| day.parse().ok()).collect())
+}
+
+/// Like [`hash_object`], for an object's first hash. It checks the same bytes by their own checksums, so that no damage gets sealed.
+///
+/// # Errors
+/// When the read fails. The inner error is damage.
+pub async fn hash_if_sound(
+    store: &dyn ObjectStore,
+    name: &str,
+    size: u64,
+    pool: &dyn CpuPool,
+) -> Result<Result<Hash, FormatError>, ChainError> {
+    let mut bytes = Vec::with_capacity(size as usize);
+    for start in (0..size).step_by(PIECE as usize) {
+        bytes.extend_from_slice(&store.get_uncached(name, start..size.min(start + PIECE)).await?);
+    }
+    let bytes = bytes.into();
+    run_on_pool(pool, move || verify_checksums(&bytes).map(|()| Hash::of(&bytes))).await.map_err(|_| ChainError::Stopped)
 }
 
 /// Hashes the stored object, bypassing the cache.
