@@ -1,7 +1,7 @@
 """Checks the chart without a cluster: scripts/helm_check.py PROGRAMS, with `helm` on the PATH and `kubernetes-validate` to import.
 
 Renders it with many values for the oldest and newest Kubernetes, has schemas judge the objects and Skald's programs the configuration, sees wrong values
-refused, and looks in running processes for every metric that alerts and dashboard name.
+refused, also by what a mock API server holds, and looks in running processes for every metric that alerts and dashboard name.
 """
 
 import json
@@ -11,11 +11,13 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import kubernetes_validate
@@ -50,7 +52,8 @@ TAKEN = {
     "a trial without volumes": {**TRIAL, "persistence": {"enabled": False}, "agent": {"enabled": True}, "networkPolicy": {"enabled": False}},
     "zones": {**BUCKET, "size": "medium", "ingester": {"replicas": 7, "zones": ["eu-1a", "eu-1b", "eu-1c"]}},
     "autoscaling": {**BUCKET, "distributor": {"autoscaling": {"enabled": True}}, "querier": {**SETTINGS, "autoscaling": {"enabled": True}}},
-    "one ingester": {**TRIAL, "ingester": {"replicas": 1}},
+    "one ingester": {**TRIAL, "ingester": {"replicas": 1}, "config": {"ring": {"replication_factor": 1}}},
+    "a file of overrides": {"config": {"runtime_config": {"file": "overrides.yaml"}}},
     "another etcd": {"topology": "cluster", "config": {**BUCKET["config"], "ring": {"endpoints": ["https://etcd.example:2379"]}}},
 }  # fmt: skip
 REFUSED = {
@@ -67,7 +70,18 @@ REFUSED = {
     "set that instead": {"config": {"server": {"graceful_shutdown_timeout": "1m"}}},
     "needs three or more": {**BUCKET, "ingester": {"zones": ["a", "b"]}},
     "choose a shorter name": {**BUCKET, "ingester": {"zones": ["a", "b", "z" * 40]}},
+    "logs go to the trial store": {**BUCKET, **TRIAL},
+    "POST /ring?copies=3": {**BUCKET, "ingester": {"replicas": 2}},
+    "is read instead of overrides": {"config": {"runtime_config": {"file": "/etc/limits.yaml"}}, "overrides": {"team-a": {"ingestion_rate_mb": 16}}},
+    "retention_period": {"overrides": {"team-a": {"retention_period": "31 days"}}},
 }
+# Right and wrong ones, by a key that takes them: the schema must judge as the programs do.
+SPELLINGS = {
+    "max_query_length": [0, "0", "1y2w3d4h5m6s7ms8us9µs1ns", "36.5h", ".5w", 31, "31", "31D", "1d 12h", ""],
+    "max_line_size": [0, 262144, "262144", "200B", "256kb", "1.5M", "64 MiB ", "1\u00a0GB", "1tib", -1, 1.5, "1Gi", "1 gig", ""],
+}
+# Kinds that the mock API server knows.
+SERVED = {"api/v1": ["ConfigMap", "PersistentVolumeClaim", "Service", "ServiceAccount"], "apis/apps/v1": ["StatefulSet"]}
 
 
 def schema_of_configuration() -> dict:
@@ -75,7 +89,7 @@ def schema_of_configuration() -> dict:
     texts, rules = {"type": "array", "items": {"type": "string"}}, {"type": "array", "items": {"type": "object"}}
     text = {"type": "string"}
     types = {"true or false": {"type": "boolean"}, "a list of texts": texts, "a list of rules": rules, "a text": text, "a path": text,
-        "anything": {}, "a section": {"type": "object"},
+        "anything": {}, "a section": {"type": "object"}, "a duration": {"$ref": "#/definitions/duration"}, "a size": {"$ref": "#/definitions/bytes"},
         "names and values": {"type": "object", "additionalProperties": {"type": "string"}}}  # fmt: skip
     root: dict = {"type": "object", "additionalProperties": False, "properties": {}}
     section = root
@@ -86,7 +100,7 @@ def schema_of_configuration() -> dict:
                 section = section["properties"].setdefault(name, {"type": "object", "additionalProperties": False, "properties": {}})
         elif row := re.match(r"\| `(\w+)` \| ([^|]+) \|", line):
             choice = {"enum": re.split(", | or ", row[2])} if re.fullmatch(r"(\w+, )*\w+ or \w+", row[2]) else None
-            # Sizes, durations and numbers may be written as either.
+            # Numbers may be written as either.
             kind = next((kind for words, kind in types.items() if row[2].startswith(words)), choice or {"type": ["string", "number"]})
             section["properties"][row[1]] = kind
     name_keys(root)
@@ -119,16 +133,31 @@ def fail(what: str) -> None:
     sys.exit(f"helm-check: FAILED: {what}")
 
 
-def render(values: object, version: str = VERSIONS[0]) -> subprocess.CompletedProcess[str]:
-    command = ["helm", "template", "skald", str(CHART), "--kube-version", version, "--api-versions", "autoscaling/v2", "--values", "-"]
-    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
+def render(values: object, version: str = VERSIONS[0], release: str = "skald", namespace: str = "default") -> subprocess.CompletedProcess[str]:
+    command = ["helm", "template", release, str(CHART), "--namespace", namespace, "--kube-version", version, "--api-versions", "autoscaling/v2"]
+    return subprocess.run([*command, "--values", "-"], input=json.dumps(values), capture_output=True, text=True)
+
+
+def objects_of(what: str, done: subprocess.CompletedProcess[str]) -> list[dict]:
+    if done.returncode != 0:
+        fail(f"{what}: {done.stderr}")
+    return [found for found in yaml.safe_load_all(done.stdout) if found]
+
+
+def expect_refusal(what: object, done: subprocess.CompletedProcess[str], why: str) -> None:
+    if done.returncode == 0 or not any(part in done.stderr for part in why.split("|")):
+        fail(f"{what} should be refused for '{why}': {done.stderr or 'it is taken'}")
 
 
 def check_taken(name: str, version: str) -> None:
-    done = render(TAKEN[name], version)
-    if done.returncode != 0:
-        fail(f"{name}: {done.stderr}")
-    objects = [found for found in yaml.safe_load_all(done.stdout) if found]
+    objects = objects_of(name, render(TAKEN[name], version))
+    check_objects(name, version, objects)
+    if version == VERSIONS[0]:
+        check_configuration(name, objects)
+        check_frozen(name, objects)
+
+
+def check_objects(name: str, version: str, objects: list[dict]) -> None:
     for found in objects:
         what = f"{name}, Kubernetes {version}: {found['kind']} {found['metadata']['name']}"
         if found["kind"] not in CUSTOM:
@@ -140,9 +169,6 @@ def check_taken(name: str, version: str) -> None:
                 fail(f"{what}: {'.'.join(map(str, error.path))}: {error.message}")
         for pod in pods_of(found):
             check_pod(what, pod)
-    if version == VERSIONS[0]:
-        check_configuration(name, objects)
-        check_frozen(name, objects)
 
 
 def check_frozen(name: str, objects: list[dict]) -> None:
@@ -177,13 +203,21 @@ def check_pod(what: str, pod: dict) -> None:
         fail(f"{what}: is above the restricted standard")
 
 
-def check_configuration(name: str, objects: list[dict]) -> None:
-    """The program that reads it takes it, and users' text arrives as it was written."""
-    files = next(found["data"] for found in objects if found["kind"] == "ConfigMap" and "skald.yaml" in found["data"])
+def files_of(objects: list[dict]) -> dict[str, str]:
+    return next(found["data"] for found in objects if found["kind"] == "ConfigMap" and "skald.yaml" in found["data"])
+
+
+def read_configuration(files: dict[str, str]) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as folder:
         for file, text in files.items():
             Path(folder, file).write_text(text)
-        done = subprocess.run([PROGRAMS / "skald", "config", "--config", f"{folder}/skald.yaml"], capture_output=True, text=True)
+        return subprocess.run([PROGRAMS / "skald", "config", "--config", f"{folder}/skald.yaml"], capture_output=True, text=True)
+
+
+def check_configuration(name: str, objects: list[dict]) -> None:
+    """The program that reads it takes it, and users' text arrives as it was written."""
+    files = files_of(objects)
+    done = read_configuration(files)
     if done.returncode != 0:
         fail(f"{name}: {done.stderr}")
     if yaml.safe_load(files["overrides.yaml"])["overrides"] != TAKEN[name].get("overrides", {}):
@@ -193,9 +227,156 @@ def check_configuration(name: str, objects: list[dict]) -> None:
 
 
 def check_refused(why: str) -> None:
-    done = render(REFUSED[why])
-    if done.returncode == 0 or not any(part in done.stderr for part in why.split("|")):
-        fail(f"{REFUSED[why]} should be refused for '{why}': {done.stderr or 'it is taken'}")
+    expect_refusal(REFUSED[why], render(REFUSED[why]), why)
+
+
+def check_spellings() -> None:
+    for key, spellings in SPELLINGS.items():
+        for spelling in spellings:
+            config = {"limits_config": {key: spelling}}
+            chart, program = render({"config": config}), read_configuration({"skald.yaml": yaml.safe_dump(config)})
+            if (chart.returncode == 0) != (program.returncode == 0):
+                fail(f"only one of chart and program refuses {key}: {spelling!r}: {chart.stderr}{program.stderr}")
+
+
+def check_names() -> None:
+    """Names that YAML would read as something else stay texts, and those that Kubernetes would refuse are refused."""
+    values = {**TAKEN["zones"], "agent": {"enabled": True}}
+    done = render(values, release="true", namespace="2024")
+    check_objects("release true in namespace 2024", VERSIONS[0], objects_of("odd names", done))
+    for text in ("--selector=app.kubernetes.io/name=skald,app.kubernetes.io/instance=true,zone=eu-1a,", "http://true-skald.2024.svc:3100"):
+        if text not in done.stdout:
+            fail(f"release true in namespace 2024 lacks {text}")
+    for release in ("logs.prod", "1logs"):
+        expect_refusal(release, render({}, release=release), "cannot name a Service")
+
+
+def check_derived() -> None:
+    """What the chart writes into the configuration by itself."""
+    cases = [
+        ({"persistence": {"size": "2Ti"}}, "compactor", "retention_size", "1572864MiB"),
+        ({"config": {"compactor": {"retention_size": 0}}}, "compactor", "retention_size", 0),
+        ({**BUCKET, "ingester": {"replicas": 1, "zones": ["a", "b", "c"]}}, "ring", "replication_factor", None),
+    ]
+    for values, section, key, wanted in cases:
+        found = yaml.safe_load(files_of(objects_of(key, render(values)))["skald.yaml"])[section].get(key)
+        if found != wanted:
+            fail(f"{values}: {section}.{key} is {found}, not {wanted}")
+
+
+def check_placement() -> None:
+    """Pods go where `defaults` say, and ingesters to their zone besides."""
+    required = "requiredDuringSchedulingIgnoredDuringExecution"
+    pool, node = {"key": "pool", "operator": "Exists"}, {"key": "metadata.name", "operator": "In", "values": ["big"]}
+    preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {"matchExpressions": [pool]}}]}
+    own = {**preferred, required: {"nodeSelectorTerms": [{"matchExpressions": [pool]}, {"matchFields": [node]}]}}
+    placement = {key: SETTINGS[key] for key in ("nodeSelector", "priorityClassName", "tolerations")}
+    for affinity in ({}, preferred, own):
+        for found in objects_of("placement", render({**TAKEN["zones"], "defaults": {**placement, "affinity": {"nodeAffinity": affinity}}})):
+            what = f"{found['kind']} {found['metadata']['name']}"
+            for pod in pods_of(found):
+                if {key: pod.get(key) for key in placement} != placement:
+                    fail(f"{what} is not placed as defaults say")
+                if pod["containers"][0]["name"] == "ingester":
+                    zone = {"key": "topology.kubernetes.io/zone", "operator": "In", "values": [found["spec"]["selector"]["matchLabels"]["zone"]]}
+                    both = [{"matchExpressions": [pool, zone]}, {"matchFields": [node], "matchExpressions": [zone]}]
+                    terms = both if affinity is own else [{"matchExpressions": [zone]}]
+                    if pod["affinity"]["nodeAffinity"] != {**affinity, required: {"nodeSelectorTerms": terms}}:
+                        fail(f"{what}: {affinity} has become {pod['affinity']['nodeAffinity']}")
+
+
+def helm_with_server(existing: list[dict], values: dict, *verb: str) -> subprocess.CompletedProcess[str]:
+    """A dry run against a mock API server that has these objects, which `lookup` finds."""
+    apps = {"groupVersion": "apps/v1", "version": "v1"}
+    answers: dict[str, object] = {
+        "/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"},
+        "/api": {"versions": ["v1"]},
+        "/apis": {"groups": [{"name": "apps", "versions": [apps], "preferredVersion": apps}]},
+    }
+    for group, kinds in SERVED.items():
+        version = group.split("/", 1)[1]
+        resources = [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True, "verbs": ["get", "list"]} for kind in kinds]
+        answers[f"/{group}"] = {"groupVersion": version, "resources": resources}
+        for kind in kinds:
+            path, items = f"/{group}/namespaces/default/{kind.lower()}s", [found for found in existing if found["kind"] == kind]
+            answers[path] = {"apiVersion": version, "kind": f"{kind}List", "items": items}
+            answers |= {f"{path}/{found['metadata']['name']}": found for found in items}
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            answer = answers.get(self.path.partition("?")[0])
+            self.send_response(200 if answer else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(answer or {}).encode())
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server, tempfile.TemporaryDirectory() as folder:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        command = ["helm", *verb, "skald", str(CHART), "--dry-run=server", "--namespace=default", "--values=-"]
+        environment = {"PATH": os.environ["PATH"], "HOME": folder, "HELM_KUBEAPISERVER": f"http://127.0.0.1:{server.server_port}"}
+        try:
+            # Without the agent, fewer kinds have to be served.
+            return subprocess.run(command, input=json.dumps({**values, "agent": {"enabled": False}}), env=environment, capture_output=True, text=True)
+        finally:
+            server.shutdown()
+
+
+def check_with_existing(what: str, existing: list[dict], values: dict, why: str | None, *flags: str) -> None:
+    done = helm_with_server(existing, values, "template", f"--kube-version={VERSIONS[0]}", *flags)
+    if why:
+        expect_refusal(what, done, why)
+    elif done.returncode != 0:
+        fail(f"{what}: {done.stderr}")
+
+
+def check_claims() -> None:
+    larger = "raise persistence.size"
+    cases = [
+        ("20Gi", {}, None),
+        ("21G", {}, None),
+        ("22G", {}, larger),
+        ("100Gi", {}, larger),
+        ("107374182400", {}, larger),
+        ("100Gi", {"persistence": {"size": "100Gi"}}, None),
+        ("100Gi", {"config": {"compactor": {"retention_size": 0}}}, None),
+        ("100Gi", TAKEN["a bucket"], None),
+    ]
+    for size, values, why in cases:
+        claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-skald-0"},
+            "spec": {"resources": {"requests": {"storage": size}}}, "status": {"capacity": {"storage": "1Ti"}}}  # fmt: skip
+        for flags in ([], ["--is-upgrade"]):
+            check_with_existing(f"{values} {flags} on a claim of {size}", [claim], values, why, *flags)
+
+
+def check_upgrades() -> None:
+    def zones(*names: str) -> dict:
+        return {**BUCKET, "ingester": {"zones": names}}
+
+    cases = [
+        ({}, {}, None),
+        (TRIAL, TRIAL, None),
+        (zones("a", "b", "c"), zones("a", "b", "c", "d"), None),
+        ({}, BUCKET, "keep topology=single"),
+        (BUCKET, {}, "keep topology=cluster"),
+        (BUCKET, zones("a", "b", "c"), "StatefulSet skald-ingester with"),
+        (zones("a", "b", "c"), BUCKET, "StatefulSet skald-ingester-a with"),
+        (zones("a", "b", "c"), zones("a", "b", "d"), "StatefulSet skald-ingester-c with"),
+    ]
+    for before, after, why in cases:
+        check_with_existing(f"from {before} to {after}", objects_of("before", render(before)), after, why, "--is-upgrade")
+    check_with_existing("beside another release", objects_of("other", render({}, release="other")), BUCKET, None, "--is-upgrade")
+    drained = [{**found, "spec": {**found["spec"], "replicas": 0}} for found in objects_of("drained", render(BUCKET)) if found["kind"] == "StatefulSet"]
+    check_with_existing("zones after draining", drained, zones("a", "b", "c"), None, "--is-upgrade")
+
+
+def check_notes() -> None:
+    for values, warns in (({}, False), (TAKEN["no volume"], True), ({**TAKEN["no volume"], **TAKEN["a bucket"]}, False)):
+        done = helm_with_server([], values, "install", "--disable-openapi-validation")
+        if done.returncode != 0 or ("all logs are lost" in done.stdout) != warns:
+            fail(f"{values}: the notes should {'' if warns else 'not '}warn of lost logs: {done.stderr}")
 
 
 def alerts() -> list[dict]:
@@ -283,6 +464,7 @@ def main() -> None:
         metrics = pool.submit(check_metrics)
         jobs = [pool.submit(check_taken, name, version) for name in TAKEN for version in VERSIONS]
         jobs += [pool.submit(check_refused, why) for why in REFUSED]
+        jobs += [pool.submit(check) for check in (check_spellings, check_names, check_derived, check_placement, check_claims, check_upgrades, check_notes)]
         for job in [*jobs, metrics]:
             job.result()
     print(f"helm-check: {len(TAKEN)} sets of values are taken, {len(REFUSED)} refused; alerts and dashboard name {len(named_metrics())} metrics")

@@ -10,6 +10,7 @@ size: small
 config: {}
 
 # Other limits for single tenants, in force seconds after an upgrade, without a restart: {team-a: {ingestion_rate_mb: 64}}
+# Not together with config.runtime_config.file.
 overrides: {}
 
 image:
@@ -21,6 +22,7 @@ imagePullSecrets: []
 
 # The disk of the single process, or of each ingester. Volumes outlive the release unless whenDeleted is Delete.
 persistence:
+  # Without a volume, a pod that is replaced loses all logs that are not in a bucket.
   enabled: true
   size: 20Gi
   # The cluster's default when empty.
@@ -39,7 +41,7 @@ defaults:
 single: {}
 
 ingester:
-  # In all zones together.
+  # In all zones together, rounded up to the same number in each. Fewer than three in all need config.ring.replication_factor.
   replicas: 3
   # Availability zones, by the label topology.kubernetes.io/zone of nodes: [eu-1a, eu-1b, eu-1c]. Copies of an entry go to different ones.
   zones: []
@@ -70,7 +72,7 @@ compactor: {}
 etcd:
   image: quay.io/coreos/etcd:v3.5.21
 
-# An S3 server for trying out a cluster without a bucket. One process, without protection.
+# An S3 server for trying out a cluster without a bucket. One process, without protection. Not together with config.storage.url.
 trialStore:
   enabled: false
   image: chrislusf/seaweedfs:4.48

@@ -5,7 +5,7 @@
 {{/* Of all that belongs to the release. */}}
 {{- define "skald.selector" -}}
 app.kubernetes.io/name: skald
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "skald.labels" -}}
@@ -20,7 +20,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $root := index . 0 }}
 {{- $component := index . 1 -}}
 name: {{ include "skald.fullname" $root }}{{ with $component }}-{{ . }}{{ end }}
-namespace: {{ $root.Release.Namespace }}
+namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "skald.labels" $root | nindent 2 }}
   {{- with $component }}
@@ -33,24 +33,25 @@ labels:
 {{ .Values.image.repository }}{{ ternary "@" ":" (hasPrefix "sha256:" $tag) }}{{ $tag }}
 {{- end }}
 
-{{/* Where Grafana asks and agents push. */}}
+{{/* Where Grafana asks and agents push. Without .svc, URL parsers take a host in a namespace such as 2024 for a wrong IP address. */}}
 {{- define "skald.url" -}}
-http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}:3100
+http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}.svc:3100
 {{- end }}
 
 {{- define "skald.hasAgent" -}}
 {{- if kindIs "invalid" .Values.agent.enabled }}{{ eq .Values.topology "single" | ternary "yes" "" }}{{ else if .Values.agent.enabled }}yes{{ end }}
 {{- end }}
 
-{{/* The volume's size in MiB. */}}
-{{- define "skald.volumeMiB" -}}
-{{- $size := .Values.persistence.size -}}
-{{- mul (regexFind "^[0-9]+" $size) (get (dict "Mi" 1 "Gi" 1024 "Ti" 1048576) (regexFind "..$" $size)) -}}
+{{/* A quantity of Kubernetes, such as 20Gi or 100G, in whole MiB. */}}
+{{- define "skald.mib" -}}
+{{- $unit := regexFind "[a-zA-Z]*$" . }}
+{{- $bytes := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- div (mulf (trimSuffix $unit .) (get $bytes $unit)) 1048576 }}
 {{- end }}
 
 {{/* The configuration of all processes: what the chart knows, and the user's over it. */}}
 {{- define "skald.config" -}}
-{{- $mib := include "skald.volumeMiB" . | int64 }}
+{{- $mib := include "skald.mib" .Values.persistence.size | int64 }}
 {{- $url := dig "storage" "url" "" .Values.config }}
 {{- $config := dict "auth_enabled" false
   "server" (dict "http_listen_address" "0.0.0.0" "grpc_listen_address" "0.0.0.0")
@@ -60,7 +61,6 @@ http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}:3100
 {{- if eq .Values.topology "cluster" }}
   {{- $_ := set $config "ring" (dict "endpoints" (list (printf "http://%s-etcd:2379" (include "skald.fullname" .))) "prefix" (printf "%s/%s" .Release.Namespace (include "skald.fullname" .))) }}
   {{- $_ := set $config.ring "peers" (list (printf "%s-headless:3100" (include "skald.fullname" .))) }}
-  {{- if lt (int .Values.ingester.replicas) 3 }}{{ $_ := set $config.ring "replication_factor" 1 }}{{ end }}
   {{- $_ := set $config.storage "cache_size" "4GB" }}
   {{- if .Values.trialStore.enabled }}
     {{- $_ := set $config.storage "url" "s3://skald" }}
@@ -87,7 +87,20 @@ http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}:3100
 {{- if and (eq .Values.topology "cluster") (not .Values.trialStore.enabled) (not (hasPrefix "s3://" (dig "storage" "url" "" $config))) }}
   {{- fail "a cluster keeps its logs in a bucket: set config.storage.url to s3://bucket/prefix, or try it out with trialStore.enabled=true" }}
 {{- end }}
+{{- if and (eq .Values.topology "cluster") .Values.trialStore.enabled (dig "storage" "url" "" $config) }}
+  {{- fail "with trialStore.enabled, logs go to the trial store and not to config.storage.url: set only one of them. To go from a trial to a bucket, uninstall the trial, delete its volumes and install again (helm/README.md, Uninstall)" }}
+{{- end }}
+{{- if and .Values.overrides (hasKey (dig "runtime_config" dict $config) "file") }}
+  {{- fail "config.runtime_config.file is read instead of overrides: leave one of them out" }}
+{{- end }}
 {{- if has (len .Values.ingester.zones) (list 1 2) }}{{ fail "ingester.zones needs three or more, since each copy of an entry goes to another; or none" }}{{ end }}
+{{- /* Each zone has an ingester, so with zones there are three. */}}
+{{- if and (eq .Values.topology "cluster") (not .Values.ingester.zones) (lt (int .Values.ingester.replicas) 3) (not (dig "ring" "replication_factor" "" $config)) }}
+  {{- fail "fewer than three ingesters cannot keep three copies of an entry: set ingester.replicas=3, or config.ring.replication_factor=1 for one copy, which tolerates no failure. The cluster keeps that number when it grows: raise it then with POST /ring?copies=3 (docs/cluster.md)" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name) }}
+  {{- fail (printf "'%s' cannot name a Service: choose a name for the release that starts with a letter and has no dots" .Release.Name) }}
+{{- end }}
 {{- $longest := include "skald.fullname" . }}
 {{- if eq .Values.topology "cluster" }}
   {{- range .Values.ingester.zones | default (list "") }}
@@ -97,6 +110,37 @@ http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}:3100
 {{- end }}
 {{- if gt (len $longest) 52 }}{{ fail (printf "'%s' is longer than the 52 characters that Kubernetes allows: choose a shorter name for the release" $longest) }}{{ end }}
 {{- if and .Release.IsInstall .Values.persistence.enabled (include "skald.hasAgent" .) }}{{ include "skald.checkStorageClass" . }}{{ end }}
+{{- $hasCap := dig "compactor" "retention_size" "" (include "skald.config" . | fromYaml) }}
+{{- if and $hasCap (not (hasKey (dig "compactor" dict $config) "retention_size")) }}{{ include "skald.checkClaim" . }}{{ end }}
+{{- if .Release.IsUpgrade }}{{ include "skald.checkStatefulSets" . }}{{ end }}
+{{- end }}
+
+{{/* A retention_size that follows from too small a persistence.size deletes logs. The claim's request counts, since its capacity may be rounded up. */}}
+{{- define "skald.checkClaim" -}}
+{{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" (include "skald.fullname" .)) }}
+  {{- $claimed := .spec.resources.requests.storage }}
+  {{- $size := $.Values.persistence.size }}
+  {{- if gt (include "skald.mib" $claimed | int64) (include "skald.mib" $size | int64) }}
+    {{- fail (printf "the claim %s has %s, but logs beyond 75 %% of persistence.size (%s) would be deleted: raise persistence.size to the claim's size (helm/README.md, Volumes), or set config.compactor.retention_size" .metadata.name $claimed $size) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* An upgrade deletes the StatefulSets that it does not render, with entries that only they have. */}}
+{{- define "skald.checkStatefulSets" -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- $labels := .spec.selector.matchLabels | default dict }}
+  {{- $component := get $labels "app.kubernetes.io/component" }}
+  {{- $isOwn := and (eq (get $labels "app.kubernetes.io/name") "skald") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
+  {{- if and $isOwn .spec.replicas (has $component (list "single" "ingester")) }}
+    {{- $topology := eq $component "single" | ternary "single" "cluster" }}
+    {{- if ne $topology $.Values.topology }}
+      {{- fail (printf "this upgrade would delete the StatefulSet %s, which holds logs: keep topology=%s, and install the other topology as a second release" .metadata.name $topology) }}
+    {{- else if and (eq $component "ingester") (not (has (get $labels "zone") ($.Values.ingester.zones | default (list "")))) }}
+      {{- fail (printf "this upgrade would delete the StatefulSet %s with entries that are not in the bucket yet: keep ingester.zones as they were, or drain it and scale it to 0 first (helm/README.md, Upgrade)" .metadata.name) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* Looks for the class before volumes wait for it in vain. Only who may make the agent's ClusterRole may surely look; where there is no cluster nothing is found. */}}
@@ -220,7 +264,12 @@ spec:
   {{- $affinity := mustMergeOverwrite (dict "podAntiAffinity" $apart) ($settings.affinity | default dict) }}
   {{- with .zone }}
     {{- $in := dict "key" "topology.kubernetes.io/zone" "operator" "In" "values" (list .) }}
-    {{- $_ := set $affinity "nodeAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" (list (dict "matchExpressions" (list $in))))) }}
+    {{- /* A node has to match only one of the terms, so each gets the zone. */}}
+    {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+    {{- $nodes := $affinity.nodeAffinity | default dict }}
+    {{- $terms := (get $nodes $required | default dict).nodeSelectorTerms | default (list dict) }}
+    {{- range $terms }}{{ $_ := set . "matchExpressions" (append (.matchExpressions | default list) $in) }}{{ end }}
+    {{- $_ := set $affinity "nodeAffinity" (set $nodes $required (dict "nodeSelectorTerms" $terms)) }}
   {{- end }}
   affinity:
     {{- toYaml $affinity | nindent 4 }}

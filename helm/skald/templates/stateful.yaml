@@ -12,7 +12,7 @@
   {{- $_ := set $pod "revision" (include "skald.pod" $pod | sha256sum | trunc 10) }}
   {{- $pods := list }}
   {{- range until $replicas }}{{ $pods = append $pods (printf "pod/%s-%s-%d" (include "skald.fullname" $) $name .) }}{{ end }}
-  {{- $outdated := printf "--selector=%s,zone=%s,revision!=%s" (include "skald.selector" $ | replace ": " "=" | replace "\n" ",") $zone $pod.revision }}
+  {{- $outdated := printf "--selector=app.kubernetes.io/name=skald,app.kubernetes.io/instance=%s,zone=%s,revision!=%s" $.Release.Name $zone $pod.revision }}
   {{- $rollout = concat $rollout (list (list "delete" "pod" $outdated) (concat (list "wait" "--for=create" "--timeout=5m") $pods) (concat (list "wait" "--for=condition=Ready" "--timeout=1h") $pods)) }}
 {{- end }}
 ---
@@ -67,6 +67,9 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- with pick $.Values.defaults "nodeSelector" "priorityClassName" "tolerations" }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
       {{- range $index, $arguments := . }}
       {{- if eq $index 0 }}
       initContainers:
@@ -98,5 +101,5 @@ metadata:
   {{- include "skald.metadata" (list $ "rollout") | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "skald.fullname" $ }}-rollout}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "skald.fullname" $ }}-rollout, namespace: {{ $.Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "skald.fullname" $ }}-rollout, namespace: {{ $.Release.Namespace | quote }}}
 {{- end }}

@@ -17,6 +17,9 @@ spec:
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+  {{- with pick .Values.defaults "nodeSelector" "priorityClassName" "tolerations" }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   {{- range $name, $arguments := dict "initContainers" (list "push" "--label=job=helm-test" "--label=run=$(RUN)" "/etc/hostname")
     "containers" (list "instant-query" "vector(1) + on() (absent_over_time({job=\"helm-test\", run=\"$(RUN)\"}[5m]) or vector(0))") }}
   {{- if eq $name "containers" }}
