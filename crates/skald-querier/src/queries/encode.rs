@@ -343,7 +343,7 @@ pub fn tail_message(streams: &[u8], missed: &[(Labels, Timestamp)], flags: &[Str
 }
 
 /// A time as RFC 3339, with as many decimals as it needs.
-fn rfc3339(at: Timestamp) -> jiff::Timestamp {
+pub(crate) fn rfc3339(at: Timestamp) -> jiff::Timestamp {
     // Any `i64` of nanoseconds is within jiff's range.
     jiff::Timestamp::from_nanosecond(i128::from(at.0)).unwrap_or_default()
 }

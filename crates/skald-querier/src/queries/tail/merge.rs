@@ -102,6 +102,12 @@ impl Merger {
         self.held.push(Reverse(Held { place, entry }));
     }
 
+    /// Drops the buffered entries for which `keep` returns false.
+    pub(super) fn retain(&mut self, mut keep: impl FnMut(&TailEntry) -> bool) {
+        self.held.retain(|Reverse(held)| keep(&held.entry));
+        self.held_bytes = self.held.iter().map(|Reverse(held)| held.entry.heap_bytes()).sum();
+    }
+
     /// The next release deadline.
     pub(super) fn next_due(&self) -> Option<Duration> {
         self.due.front().filter(|_| !self.held.is_empty()).map(|(at, _)| *at)

@@ -1,6 +1,7 @@
 //! The queue of outgoing messages for a tail's client.
 
 use super::entry::TailEntry;
+use crate::queries::encode::rfc3339;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use skald_model::seam::Clock;
@@ -51,7 +52,7 @@ pub(crate) struct Message {
     pub(crate) entries: usize,
     /// Entries dropped since the previous message.
     pub(crate) missed: Missed,
-    /// Warnings from reading the history.
+    /// Warnings from reading the history, and of dropped entries that are not named.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -178,7 +179,8 @@ impl Outbox {
                 if packed.is_some() || !state.missed.is_empty() || !state.warnings.is_empty() {
                     state.history = state.history.saturating_sub(1);
                     state.is_behind = false;
-                    let (missed, warnings) = (std::mem::take(&mut state.missed), std::mem::take(&mut state.warnings));
+                    let (missed, mut warnings) = (std::mem::take(&mut state.missed), std::mem::take(&mut state.warnings));
+                    warnings.extend(unnamed(&missed));
                     self.emptied.notify_one();
                     let Packed { streams, entries } = packed.unwrap_or_default();
                     return Some(Message { streams, entries, missed, warnings });
@@ -190,6 +192,13 @@ impl Outbox {
             self.filled.notified().await;
         }
     }
+}
+
+/// A warning if more entries were dropped than a message names.
+fn unnamed(missed: &Missed) -> Option<String> {
+    let (first, last) = missed.span.filter(|_| missed.entries > missed.named.len() as u64)?;
+    let (entries, named) = (missed.entries, missed.named.len());
+    Some(format!("{entries} entries from {} to {} were dropped, of which only {named} are named", rfc3339(first), rfc3339(last)))
 }
 
 #[cfg(test)]
@@ -234,6 +243,18 @@ mod tests {
         assert_eq!(taken.iter().map(Vec::len).collect::<Vec<_>>(), [100, 100, 50]);
         assert_eq!(taken.concat(), (0..250).collect::<Vec<_>>());
         assert!(outbox.next().now_or_never().is_none());
+    }
+
+    #[test]
+    fn dropped_entries_that_are_not_all_named_are_summed_up() {
+        let mut missed = Missed::default();
+        (0..1000).for_each(|second| missed.add(&Labels::empty(), Timestamp::from_secs(second)));
+        assert_eq!(unnamed(&missed), None);
+        missed.add(&Labels::empty(), Timestamp::from_secs(3600));
+        let outbox = outbox();
+        outbox.note_missed(missed);
+        let want = "1001 entries from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z were dropped, of which only 1000 are named";
+        assert_eq!(take(&outbox).warnings, [want]);
     }
 
     #[test]

@@ -10,12 +10,12 @@ use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use futures::StreamExt;
-use skald_deletes::Deletes;
+use skald_deletes::{Deletes, InForce};
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Params as PlanParams, Plan, plan};
 use skald_model::seam::{Clock, CpuPool, run_on_pool};
 use skald_model::{TenantId, Timestamp};
-use skald_rpc::{TailBatch, TailStream};
+use skald_rpc::{Missed, TailBatch, TailStream};
 use skald_runtime::chain;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl Querier {
         // Release the history's memory, because a tail may run for a long time.
         caller.work().give_back();
         let (pool, clock, deletes) = (caller.work().pool().clone(), self.clock().clone(), self.deletes().clone());
-        let pump = Pump { live, merger, renderer, pool, clock, deletes, tenant };
+        let pump = Pump { live, merger, renderer, pool, clock, deletes, last_delete: 0, tenant };
         pump.run(outbox).await
     }
 
@@ -105,6 +105,8 @@ struct Pump {
     pool: Arc<dyn CpuPool>,
     clock: Arc<dyn Clock>,
     deletes: Deletes,
+    /// The number of the newest delete request that was applied to the buffered entries.
+    last_delete: u64,
     tenant: TenantId,
 }
 
@@ -128,7 +130,7 @@ impl Pump {
                     }
                     None => return Err(QueryError::IngestersGone),
                 },
-                () = waited => {}
+                () = waited => drop(self.apply_new_deletes(outbox).await?),
             }
             let ready = self.merger.take_due(clock.monotonic());
             outbox.offer(ready, clock.as_ref()).await;
@@ -137,7 +139,7 @@ impl Pump {
 
     async fn take(&mut self, batch: TailBatch, outbox: &Outbox) -> Result<(), QueryError> {
         let (now, renderer) = (self.clock.monotonic(), self.renderer.clone());
-        let in_force = self.deletes.in_force().await?;
+        let in_force = self.apply_new_deletes(outbox).await?;
         for (min, max) in batch.rows.iter().filter_map(|stream| stream.rows.time_span()) {
             in_force.check(std::slice::from_ref(&self.tenant), crate::queries::survey::both_inside(min, max))?;
         }
@@ -147,6 +149,25 @@ impl Pump {
         entries.into_iter().for_each(|entry| self.merger.offer(entry, now));
         outbox.note_missed(batch.missed);
         Ok(())
+    }
+
+    /// Drops buffered entries that new requests may delete, and returns all requests. The entries no longer have their original lines, so
+    /// those that a line filter might spare are reported as dropped.
+    async fn apply_new_deletes(&mut self, outbox: &Outbox) -> Result<Arc<InForce>, QueryError> {
+        let (in_force, mut missed) = (self.deletes.in_force().await?, Missed::default());
+        let all = in_force.of(&self.tenant);
+        for deletion in &all[all.partition_point(|deletion| deletion.number <= self.last_delete)..] {
+            self.merger.retain(|entry| {
+                let goes = deletion.touches(&entry.labels, entry.at, entry.at);
+                if goes && !deletion.takes_all(entry.at, entry.at) {
+                    missed.add(&entry.labels, entry.at);
+                }
+                !goes
+            });
+            self.last_delete = deletion.number;
+        }
+        outbox.note_missed(missed);
+        Ok(in_force)
     }
 }
 
@@ -188,6 +209,28 @@ mod tests {
     }
 
     #[test]
+    fn a_delete_takes_entries_that_wait_for_their_turn() {
+        for (query, is_reported) in [("{app=\"a\"}", false), ("{app=\"a\"} |= \"line 2\"", true)] {
+            let (fake, clock, outbox) = (FakeIngester::default(), SimClock::new(Timestamp(0)), Outbox::new(Counter::default()));
+            let renderer = Arc::new(renderer("{app=\"a\"}", Form::Merged));
+            let request = skald_rpc::TailRequest { selector: renderer.plan.selector().to_string() };
+            let live = fake.tail(&tenant(), request).now_or_never().expect("at once").expect("it agrees");
+            let (merger, pool, deletes) = (Merger::new(WINDOW, std::iter::empty()), Arc::new(InlinePool), crate::testing::no_deletes());
+            let pump =
+                Pump { live, merger, renderer, pool, clock: clock.clone(), deletes: deletes.clone(), last_delete: 0, tenant: tenant() };
+            let mut pump = Box::pin(pump.run(&outbox));
+            [1, 2, 3].into_iter().for_each(|at| push(&fake, at));
+            assert!((&mut pump).now_or_never().is_none());
+            block_on(deletes.add(&tenant(), query, Timestamp(2), Timestamp(2))).expect("accepted");
+            clock.advance(WINDOW);
+            assert!((&mut pump).now_or_never().is_none());
+            let message = outbox.next().now_or_never().flatten().expect("a message");
+            assert_eq!((message.entries, message.missed.entries), (2, u64::from(is_reported)));
+            assert!(!String::from_utf8_lossy(&message.streams).contains("line 2"));
+        }
+    }
+
+    #[test]
     fn three_ingesters_out_of_step_make_one_sequence() {
         let (fakes, clock) = ([(); 3].map(|()| Arc::new(FakeIngester::default())), SimClock::new(Timestamp(0)));
         let renderer = Arc::new(renderer("{app=\"a\"} |= \"line\" != \"line 4\"", Form::Merged));
@@ -201,7 +244,9 @@ mod tests {
         let merger = Merger::new(WINDOW, std::iter::empty());
         let (pool, deletes) = (Arc::new(InlinePool), crate::testing::no_deletes());
         block_on(deletes.add(&tenant(), "{app=\"a\"} |= \"line 7\"", Timestamp(0), Timestamp(100))).expect("accepted");
-        let mut pump = Box::pin(Pump { live, merger, renderer, pool, clock: clock.clone(), deletes, tenant: tenant() }.run(&outbox)).fuse();
+        let mut pump =
+            Box::pin(Pump { live, merger, renderer, pool, clock: clock.clone(), deletes, last_delete: 0, tenant: tenant() }.run(&outbox))
+                .fuse();
         // Each acknowledges in an order of its own; the last is a while behind the others.
         [1, 2, 7, 4, 3].into_iter().for_each(|at| push(&fakes[0], at));
         [2, 1, 3, 5].into_iter().for_each(|at| push(&fakes[1], at));
