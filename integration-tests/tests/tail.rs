@@ -136,8 +136,10 @@ fn the_newest_entries_come_first_in_order_and_then_what_is_pushed() {
 #[test]
 fn entries_that_come_late_are_put_in_order_within_the_delay() {
     let server = Server::start("");
-    let mut tail = Tail::open(&server, &[("query", ALL), ("delay_for", "1")]);
-    server.wait_for_tails(1);
+    let mut tail = Tail::open(&server, &[("query", ALL), ("delay_for", "3")]);
+    // What is pushed before the history has been read is not delayed.
+    push(&server, &["ready"]);
+    assert_eq!(lines(&tail.entries(1)), ["ready"]);
     let now = now_ns();
     for (at, line) in [(now + 2, "third"), (now, "first"), (now + 1, "second")] {
         server.push("", &push_body(&[("job", "t")], &[(at, line)]));
@@ -332,6 +334,21 @@ fn the_command_line_follows_across_kills_and_restarts_and_repeats_nothing() {
     let ran = tail.ended();
     assert_eq!((ran.code, String::from_utf8(ran.stdout).unwrap().lines().count()), (0, want.len()), "{}", ran.stderr);
     server.wait_for_tails(0);
+}
+
+#[test]
+fn the_command_line_gets_late_entries_after_a_restart_within_the_limit_of_the_server() {
+    let mut server = Server::start("limits_config:\n  max_entries_limit_per_query: 50\n");
+    let forwarder = Forwarder::to(&server);
+    let at = now_ns();
+    server.push("", &push_body(&[("job", "t")], &[(at, "newest")]));
+    let tail = tail_cli(&forwarder, &["tail", ALL]);
+    until("the history comes", || (tail.stdout() == "newest\n").then_some(()));
+    server.kill();
+    server.restart();
+    server.push("", &push_body(&[("job", "t"), ("host", "slow")], &[(at - 1_000_000_000, "late")]));
+    forwarder.now_to(&server);
+    until("the late line comes", || (tail.stdout() == "newest\nlate\n").then_some(()));
 }
 
 #[test]

@@ -40,6 +40,8 @@ const MISSED_LIMIT: u64 = 1000;
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// How long to wait for the reply to a close frame.
 const GOODBYE_WAIT: Duration = Duration::from_secs(1);
+/// How long an interrupt may take.
+const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of label sets listed for dropped entries.
 const DROPPED_NAMED_MAX: usize = 3;
 
@@ -139,13 +141,22 @@ pub fn run(client: &Client, args: &TailArgs, cli: &Cli, console: &mut Console) -
 pub fn follow(client: &Client, follow: &Follow<'_>, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     let connector = Connector::new(&cli.connection, client.headers().clone())?;
     let printer = EntryPrinter::new(cli, follow.entries, follow.query, console);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(TailError::System)?;
-    let resume = Resume::new(follow.start);
-    let mut tail = Tail { client, connector, follow, printer, console, clock: SystemClock::new(), resume, gap: None };
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(TailError::System)?;
+    runtime.spawn(exit_if_stuck());
+    let (resume, missed_limit) = (Resume::new(follow.start, follow.limit), follow.limit.max(MISSED_LIMIT));
+    let mut tail = Tail { client, connector, follow, printer, console, clock: SystemClock::new(), resume, missed_limit, gap: None };
     let result = runtime.block_on(tail.run());
     // A pending DNS lookup must not delay the exit.
     runtime.shutdown_background();
     result
+}
+
+/// Ends the process if an interrupt does not, because nobody reads the output and a write blocks.
+async fn exit_if_stuck() {
+    if tokio::signal::ctrl_c().await.is_ok() {
+        SystemClock::new().sleep(STUCK_AFTER).await;
+        std::process::exit(1);
+    }
 }
 
 struct Tail<'a, 'c> {
@@ -156,6 +167,8 @@ struct Tail<'a, 'c> {
     console: &'c mut Console,
     clock: SystemClock,
     resume: Resume,
+    /// The limit of later connections.
+    missed_limit: u64,
     gap: Option<Gap>,
 }
 
@@ -180,6 +193,9 @@ impl Tail<'_, '_> {
                 Err(CliError::Tail(error)) if error.may_pass(again) => error,
                 Err(error) => return Err(error),
             };
+            if error.to_string().contains("max entries limit") {
+                self.missed_limit = self.follow.limit;
+            }
             failures = if received { 0 } else { failures };
             if failures == RECONNECTS_MAX {
                 return Err(error.into());
@@ -201,12 +217,11 @@ impl Tail<'_, '_> {
         received: &mut bool,
         mut interrupted: impl Future<Output = io::Result<()>> + Unpin,
     ) -> Result<Interrupted, CliError> {
-        self.resume.begin();
         let Follow { query, limit, delay_for, .. } = self.follow;
-        let limit = if again { (*limit).max(MISSED_LIMIT) } else { *limit };
+        let limit = if again { self.missed_limit } else { *limit };
         self.gap = again.then(|| Gap { until: self.clock.now(), left: limit });
         let mut parameters = vec![("limit", limit.to_string()), ("query", (*query).to_owned())];
-        parameters.push(("start", epoch_nanos(self.resume.start())));
+        parameters.push(("start", epoch_nanos(self.resume.begin())));
         if *delay_for > 0 {
             parameters.push(("delay_for", delay_for.to_string()));
         }
@@ -262,9 +277,9 @@ impl Tail<'_, '_> {
         }
         let streams = if streams.is_null() { Value::Array(Vec::new()) } else { streams };
         let mut entries = answer::read_streams(streams)?;
-        self.note_gap(&entries);
-        let now = self.clock.now();
+        let (now, received) = (self.clock.now(), entries.len());
         entries.retain(|entry| self.resume.is_new(entry, now));
+        self.note_gap(&entries, received - entries.len());
         self.printer.follow(&entries, self.console)?;
         if let Some(dropped) = dropped_entries.filter(|dropped| !dropped.is_empty()) {
             self.console.notice(&dropped_text(&dropped));
@@ -272,10 +287,10 @@ impl Tail<'_, '_> {
         Ok(())
     }
 
-    /// Warns if the entries from the gap reach the requested limit, because more may have been missed.
-    fn note_gap(&mut self, entries: &[answer::Entry]) {
+    /// Warns if the entries from the gap and the repeated ones reach the requested limit, because more may have been missed.
+    fn note_gap(&mut self, new: &[answer::Entry], repeated: usize) {
         let Some(gap) = &mut self.gap else { return };
-        let inside = entries.iter().filter(|entry| entry.at < gap.until).count() as u64;
+        let inside = (repeated + new.iter().filter(|entry| entry.at < gap.until).count()) as u64;
         gap.left = gap.left.saturating_sub(inside);
         if gap.left == 0 {
             self.gap = None;
