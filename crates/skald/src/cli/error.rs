@@ -69,6 +69,9 @@ pub enum CliError {
         path: PathBuf,
         source: io::Error,
     },
+    /// The server sent warnings for so many jobs of a parallel download.
+    #[error("{0} of the jobs may lack entries, so their files still end in .part.tmp; repeat the command to run them again")]
+    IncompleteParts(u64),
     /// The query of a local evaluation is invalid.
     #[error("{}", super::client::with_caret(why.clone(), query))]
     LocalQuery {
@@ -101,6 +104,7 @@ impl CliError {
             | Self::Store(_)
             | Self::BatchTooSmall { .. }
             | Self::Part { .. }
+            | Self::IncompleteParts(_)
             | Self::Evaluation(_)
             | Self::Input(_)
             | Self::Output(_) => 1,

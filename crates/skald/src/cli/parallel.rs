@@ -8,12 +8,12 @@ use super::console::{Console, open_file};
 use super::entries::EntryPrinter;
 use super::error::CliError;
 use super::progress::Progress;
-use super::query::Question;
+use super::query::{Outcome, Question};
 use super::time;
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use skald_model::{TimeRange, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, BufWriter};
 use std::path::{Path, PathBuf};
@@ -42,7 +42,11 @@ pub fn run(question: &Question<'_>, range: TimeRange, console: &mut Console) -> 
         let consoles = (0..u64::from(args.parallel_max_workers).min(download.jobs.len())).map(|_| console.share());
         let workers: Vec<_> = consoles.map(|mut console| scope.spawn(move || download.work(&mut console))).collect();
         workers.into_iter().try_for_each(|worker| worker.join().expect("workers do not panic"))
-    })
+    })?;
+    match download.done.lock().incomplete {
+        jobs @ 1.. if has_parts && !args.merge_parts => Err(CliError::IncompleteParts(jobs)),
+        _ => Ok(()),
+    }
 }
 
 struct Download<'a> {
@@ -57,10 +61,12 @@ struct Download<'a> {
 #[derive(Default)]
 struct Done {
     count: u64,
+    /// Jobs for which the server sent a warning.
+    incomplete: u64,
     /// The files of all jobs before this one are merged.
     merged: u64,
-    /// Jobs that are done and not merged.
-    waiting: BTreeSet<u64>,
+    /// Jobs that are done and not merged, and whether they are complete.
+    waiting: BTreeMap<u64, bool>,
 }
 
 impl Download<'_> {
@@ -71,56 +77,65 @@ impl Download<'_> {
             if number >= self.jobs.len() {
                 return Ok(());
             }
-            if let Err(error) = self.download(self.jobs.range(number), console).and_then(|()| self.finish(number, console)) {
+            if let Err(error) =
+                self.download(self.jobs.range(number), console).and_then(|is_complete| self.finish(number, is_complete, console))
+            {
                 self.next.store(self.jobs.len(), Ordering::Relaxed);
                 return Err(error);
             }
         }
     }
 
-    fn download(&self, range: TimeRange, console: &mut Console) -> Result<(), CliError> {
+    /// Returns whether the job is complete. If not, its file keeps the temporary name, so that the next run repeats it.
+    fn download(&self, range: TimeRange, console: &mut Console) -> Result<bool, CliError> {
         let args = &self.question.args.parallel;
         if args.part_path_prefix.is_empty() {
             return self.print(range, console);
         }
-        let path = self.part(range);
+        let path = self.part(range, true);
         let failed = |source| CliError::Part { path: path.clone(), source };
         if path.exists() && !args.overwrite_completed_parts {
             console.notice(&format!("Skip range: {} is there", path.display()));
-            return Ok(());
+            return Ok(true);
         }
-        let partial = path.with_extension("part.tmp");
+        let partial = self.part(range, false);
         let file = File::create(&partial).map_err(failed)?;
         let mut to_file = console.share();
         to_file.stdout = Arc::new(Mutex::new(BufWriter::new(file.try_clone().map_err(failed)?)));
-        self.print(range, &mut to_file).map_err(|error| match error {
+        let is_complete = self.print(range, &mut to_file).map_err(|error| match error {
             CliError::Output(source) => failed(source),
             other => other,
         })?;
-        file.sync_all().and_then(|()| fs::rename(&partial, &path)).map_err(failed)
+        if is_complete {
+            file.sync_all().and_then(|()| fs::rename(&partial, &path)).map_err(failed)?;
+        }
+        Ok(is_complete)
     }
 
-    fn print(&self, range: TimeRange, console: &mut Console) -> Result<(), CliError> {
+    fn print(&self, range: TimeRange, console: &mut Console) -> Result<bool, CliError> {
         match self.question.print_entries(range, 0, &self.printer, &Progress::hidden(), console)? {
-            None => Ok(()),
-            Some(_) => Err(CliError::Usage("a parallel download is for log queries: leave --parallel-max-workers out".to_owned())),
+            Outcome::Entries { is_complete } => Ok(is_complete),
+            Outcome::Samples(_) => {
+                Err(CliError::Usage("a parallel download is for log queries: leave --parallel-max-workers out".to_owned()))
+            }
         }
     }
 
     /// Reports a finished job and prints the files that are next in order.
-    fn finish(&self, number: u64, console: &mut Console) -> Result<(), CliError> {
+    fn finish(&self, number: u64, is_complete: bool, console: &mut Console) -> Result<(), CliError> {
         let args = &self.question.args.parallel;
         let mut done = self.done.lock();
         done.count += 1;
+        done.incomplete += u64::from(!is_complete);
         if !self.question.cli.output.quiet {
             console.notice(&format!("{} of {} jobs are done", done.count, self.jobs.len()));
         }
         if !args.merge_parts {
             return Ok(());
         }
-        done.waiting.insert(number);
-        while done.waiting.first() == Some(&done.merged) {
-            self.merge(&self.part(self.jobs.range(done.merged)), console)?;
+        done.waiting.insert(number, is_complete);
+        while let Some((&next, &is_complete)) = done.waiting.first_key_value().filter(|(next, _)| **next == done.merged) {
+            self.merge(&self.part(self.jobs.range(next), is_complete), console)?;
             done.waiting.pop_first();
             done.merged += 1;
         }
@@ -141,9 +156,10 @@ impl Download<'_> {
     }
 
     /// A job's file, named after its time range in UTC, to the second.
-    fn part(&self, range: TimeRange) -> PathBuf {
+    fn part(&self, range: TimeRange, is_complete: bool) -> PathBuf {
         let [start, end] = [range.start, range.end].map(|at| time::show(at, &TimeZone::UTC, "%Y%m%dT%H%M%S"));
-        format!("{}_{start}_{end}.part", self.question.args.parallel.part_path_prefix).into()
+        let ending = if is_complete { "part" } else { "part.tmp" };
+        format!("{}_{start}_{end}.{ending}", self.question.args.parallel.part_path_prefix).into()
     }
 }
 

@@ -39,13 +39,16 @@ pub fn range(client: &Client, args: &QueryArgs, cli: &Cli, console: &mut Console
     if args.parallel.parallel_max_workers > 1 {
         return parallel::run(&question, range, console);
     }
+    if !args.parallel.part_path_prefix.is_empty() {
+        console.notice("--part-path-prefix has no effect unless --parallel-max-workers is 2 or more");
+    }
     let printer = EntryPrinter::new(cli, &args.entries, &args.query, console);
     let is_long = args.limit == 0 || args.limit > u64::from(args.batch);
     let progress = match is_long && !console.stdout_is_terminal {
         true => Progress::new(cli.output.progress, console.stderr_is_terminal, None),
         false => Progress::hidden(),
     };
-    if let Some(samples) = question.print_entries(range, args.limit, &printer, &progress, console)? {
+    if let Outcome::Samples(samples) = question.print_entries(range, args.limit, &printer, &progress, console)? {
         return samples::print(&samples, cli, console);
     }
     progress.finish();
@@ -61,6 +64,15 @@ pub struct Question<'a> {
     interval: Option<String>,
 }
 
+/// What came of a [`Question`].
+pub enum Outcome {
+    /// They were printed. `is_complete` is false if the server sent a warning.
+    Entries {
+        is_complete: bool,
+    },
+    Samples(Value),
+}
+
 impl Question<'_> {
     /// Prints the entries of `range` page by page; a `limit` of 0 means no limit. A metric query returns its samples and prints nothing.
     ///
@@ -73,22 +85,24 @@ impl Question<'_> {
         printer: &EntryPrinter<'_>,
         progress: &Progress,
         console: &mut Console,
-    ) -> Result<Option<Value>, CliError> {
+    ) -> Result<Outcome, CliError> {
         let mut paging = Paging::new(range, self.args.forward, self.args.batch, limit).thinned(self.interval.is_some());
+        let mut is_complete = true;
         while let Some(page) = paging.next_page()? {
             let parameters = self.parameters(&page);
             let answer = progress.aside(|| ask(self.client, "/loki/api/v1/query_range", &parameters, &self.args.query, console))?;
             show_remarks(&answer, self.cli, console);
+            is_complete &= answer.warnings.is_empty();
             let entries = match answer.result {
                 QueryResult::Entries(entries) => paging.take(&page, entries)?,
-                QueryResult::Samples(samples) => return Ok(Some(samples)),
+                QueryResult::Samples(samples) => return Ok(Outcome::Samples(samples)),
             };
             if !entries.is_empty() {
                 progress.aside(|| printer.print(&entries, console))?;
             }
             progress.add(entries.len() as u64, entries.iter().map(|entry| entry.line.len() as u64).sum());
         }
-        Ok(None)
+        Ok(Outcome::Entries { is_complete })
     }
 
     fn parameters(&self, page: &Page) -> Vec<(&'static str, String)> {

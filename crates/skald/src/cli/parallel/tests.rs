@@ -2,6 +2,7 @@ use super::*;
 use crate::cli::fake_server::{FakeServer, Reply, Seen};
 use crate::cli::tests::{HOUR, NOW, run};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 #[test]
@@ -20,7 +21,7 @@ fn jobs_cover_the_span_once_in_the_order_of_the_query() {
     assert_eq!(Jobs::new(TimeRange::new(range.start, range.start), "1h", true).expect("valid").len(), 0);
 }
 
-/// One entry every 97 seconds over the last five hours, except for the query `fail`.
+/// One entry every 97 seconds over the last five hours, except for the query `fail`. The query `warn` gets a warning in the last hour.
 fn answer(seen: &Seen) -> Reply {
     let number = |name: &str| seen.parameter(name).parse::<i64>().expect("a number");
     let (start, end, forward) = (number("start"), number("end"), seen.parameter("direction") == "FORWARD");
@@ -34,7 +35,8 @@ fn answer(seen: &Seen) -> Reply {
     }
     let values: Vec<_> = times.iter().take(number("limit") as usize).map(|at| json!([at.to_string(), format!("line {at}")])).collect();
     let result = json!([{"stream": {"app": "a"}, "values": values}]);
-    Reply::new(200, json!({"status": "success", "data": {"resultType": "streams", "result": result}}).to_string())
+    let warnings = if seen.parameter("query") == "warn" && start > NOW - HOUR { vec!["an object is lost"] } else { Vec::new() };
+    Reply::new(200, json!({"status": "success", "warnings": warnings, "data": {"resultType": "streams", "result": result}}).to_string())
 }
 
 fn names(dir: &Path) -> Vec<String> {
@@ -90,6 +92,21 @@ fn a_second_run_does_only_what_is_missing() {
     assert_eq!((ran.out.lines().count(), requests, ran.err.matches("Skip range: ").count()), (167, 1, 4), "{}", ran.err);
     assert_eq!(names(dir.path()), parts);
     assert_eq!(query(&["--overwrite-completed-parts"]).1, 5);
+}
+
+#[test]
+fn a_job_with_a_warning_is_printed_but_not_kept_as_complete() {
+    let server = FakeServer::start(|seen, _| answer(seen));
+    let dir = tempfile::tempdir().expect("a directory");
+    let prefix = format!("--part-path-prefix={}/x", dir.path().display());
+    let run =
+        |args: &[&str]| run(&server.address, &[&["query", "warn", &prefix, "--parallel-max-workers=2"], args, &SPAN[..]].concat(), b"");
+    let ran = run(&[]);
+    assert!(ran.code == 1 && ran.err.contains("1 of the jobs may lack entries"), "{}", ran.err);
+    assert_eq!(names(dir.path()).pop().as_deref(), Some("x_20260119T093000_20260119T100000.part.tmp"));
+    let ran = run(&["--merge-parts"]);
+    assert_eq!((ran.code, ran.out.lines().count(), ran.err.matches("Skip range: ").count()), (0, 167, 4), "{}", ran.err);
+    assert!(ran.err.contains("an object is lost") && names(dir.path()).is_empty(), "{}", ran.err);
 }
 
 #[test]
