@@ -76,6 +76,16 @@ fn a_tenant_over_its_size_loses_its_oldest_days_but_no_held_one() {
 }
 
 #[test]
+fn a_total_size_of_zero_is_no_limit() {
+    for (size, want) in [(0, "a1 a25"), (1, "a25")] {
+        let server = keeping(0, &[]).restart(|world| world.config.compactor.retention_size = Some(ByteSize(size)));
+        server.store("a1 a25");
+        server.compact_after(0);
+        assert_eq!(server.shown(), want);
+    }
+}
+
+#[test]
 fn expired_entries_push_no_day_over_the_size() {
     let server = keeping(0, &[("s", 1)]);
     server.store("a1");
