@@ -186,7 +186,7 @@ impl Config {
     fn settle(&mut self, flags: &Flags, disk: &dyn Disk, report: &mut Report) {
         if self.spool.dir.is_empty() {
             self.spool.dir = match self.wal.dir.as_str() {
-                "" => spool_dir::beside(Path::new(&self.positions.filename), disk).display().to_string(),
+                "" => spool_dir::beside(Path::new(&self.positions.filename), disk, report).display().to_string(),
                 dir => dir.to_owned(),
             };
         }

@@ -1,5 +1,6 @@
 //! The default spool directory.
 
+use super::report::{Place, Report};
 use skald_model::seam::Disk;
 use std::path::{Path, PathBuf};
 
@@ -7,18 +8,39 @@ use std::path::{Path, PathBuf};
 const USUAL: &str = "positions.yaml";
 
 /// The spool directory next to the positions file: `spool` for `positions.yaml`, otherwise named after the file, because several agents may
-/// keep their positions in one directory.
-pub(super) fn beside(positions: &Path, disk: &dyn Disk) -> PathBuf {
-    let shared = positions.with_file_name("spool");
-    let own = with_suffix(positions, ".spool");
-    let is_usual = positions.file_name().is_some_and(|name| name == USUAL);
-    if is_usual || (disk.list(&own).is_err() && is_older(positions, &shared, disk)) { shared } else { own }
+/// keep their positions in one directory. The first release used `spool` for every positions file, and such an agent keeps it.
+pub(super) fn beside(positions: &Path, disk: &dyn Disk, report: &mut Report) -> PathBuf {
+    let (shared, own) = (positions.with_file_name("spool"), with_suffix(positions, ".spool"));
+    let usual = positions.with_file_name(USUAL);
+    // An agent that has run and has no spool under its own name has most likely used the shared one.
+    let claims =
+        |positions: &Path| disk.open(&with_suffix(positions, ".skald")).is_ok() && disk.list(&with_suffix(positions, ".spool")).is_err();
+    if disk.list(&own).is_ok() {
+        return own;
+    }
+    if disk.list(&shared).is_err() {
+        return if positions == usual { shared } else { own };
+    }
+    let is_ours = match (positions == usual, claims(positions)) {
+        (true, true) => true,
+        (true, false) => !neighbours(positions, disk).iter().any(|other| claims(other)),
+        (false, true) if claims(&usual) => {
+            let why = format!(
+                "{} is left to the agent of {USUAL}; if it has this agent's unsent entries, name it in spool.dir",
+                shared.display()
+            );
+            report.warning(Place::default(), why);
+            false
+        }
+        (false, has_run) => has_run,
+    };
+    if is_ours { shared } else { own }
 }
 
-/// Whether the spool at `shared` was created by the first release, which used that name for every positions file.
-fn is_older(positions: &Path, shared: &Path, disk: &dyn Disk) -> bool {
-    let has_state = |positions: &Path| disk.open(&with_suffix(positions, ".skald")).is_ok();
-    disk.list(shared).is_ok() && has_state(positions) && !has_state(&positions.with_file_name(USUAL))
+/// The positions files of the agents that have run in the same directory.
+fn neighbours(positions: &Path, disk: &dyn Disk) -> Vec<PathBuf> {
+    let files = disk.list(&positions.with_file_name(".")).unwrap_or_default();
+    files.iter().filter_map(|file| Some(positions.with_file_name(file.name.strip_suffix(".skald")?))).collect()
 }
 
 fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
@@ -39,7 +61,7 @@ mod tests {
             disk.create_dir_all(Path::new(path).parent().expect("it lies in a folder")).expect("there is room");
             disk.plant(Path::new(path), b"");
         }
-        assert_eq!(beside(Path::new(positions), &*disk), Path::new(want), "{positions} beside {there:?}");
+        assert_eq!(beside(Path::new(positions), &*disk, &mut Report::new("")), Path::new(want), "{positions} beside {there:?}");
     }
 
     #[test]
@@ -55,5 +77,15 @@ mod tests {
     fn a_spool_of_the_first_release_is_gone_on_with() {
         check(&["/p/spool/lock", "/p/a.yaml.skald"], "/p/a.yaml", "/p/spool");
         check(&["/p/spool/lock", "/p/a.yaml.skald", "/p/a.yaml.spool/lock"], "/p/a.yaml", "/p/a.yaml.spool");
+    }
+
+    #[test]
+    fn a_new_agent_leaves_the_spool_of_an_upgraded_one_alone() {
+        let mut there = vec!["/p/spool/lock", "/p/a.yaml.skald"];
+        check(&there, "/p/positions.yaml", "/p/positions.yaml.spool");
+        there.extend(["/p/positions.yaml.skald", "/p/positions.yaml.spool/lock"]);
+        check(&there, "/p/positions.yaml", "/p/positions.yaml.spool");
+        check(&there, "/p/a.yaml", "/p/spool");
+        check(&["/p/spool/lock", "/p/a.yaml.skald", "/p/a.yaml.spool/lock"], "/p/positions.yaml", "/p/spool");
     }
 }
