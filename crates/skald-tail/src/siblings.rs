@@ -8,7 +8,7 @@ use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 /// Maximum compressed files searched for one missing file, newest first.
 const UNPACKED_MAX: usize = 16;
@@ -23,6 +23,8 @@ pub(crate) struct Sibling {
     pub modified: SystemTime,
     /// The creation time, if the file system records it.
     pub created: Option<SystemTime>,
+    /// When it was last renamed or otherwise changed.
+    pub changed: Option<SystemTime>,
     /// The compression format, from the file name.
     pub format: Option<Format>,
     /// If the count or date stands before the extension, as in `app-2.log`: that part without its digits.
@@ -35,6 +37,11 @@ pub(crate) fn open(path: &Path) -> io::Result<(File, Metadata)> {
     let file = fs::OpenOptions::new().read(true).custom_flags(flags.bits() as i32).open(path)?;
     let meta = file.metadata()?;
     if meta.is_file() { Ok((file, meta)) } else { Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file")) }
+}
+
+/// The last change of a file's inode.
+pub(crate) fn changed_at(meta: &Metadata) -> Option<SystemTime> {
+    SystemTime::UNIX_EPOCH.checked_add(Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec() as u32))
 }
 
 /// Resolves symbolic links in `path`, even if the target no longer exists.
@@ -94,6 +101,7 @@ pub(crate) fn rotated(path: &Path) -> Vec<Sibling> {
                 size: meta.len(),
                 modified,
                 created: meta.created().ok(),
+                changed: changed_at(&meta),
                 format,
                 infix,
             });

@@ -186,6 +186,11 @@ impl Tailer {
         self.watcher.waker()
     }
 
+    /// Whether the files of all targets have been looked for.
+    pub fn is_scanned(&self) -> bool {
+        self.unsearched.is_empty()
+    }
+
     /// The files that are being read, in no order.
     pub fn files(&self) -> Vec<FileStatus> {
         self.readings.values().map(|reading| FileStatus::of(reading)).collect()
@@ -242,11 +247,14 @@ impl Tailer {
     /// Marks a reading whose target was removed.
     fn unwant(&mut self, id: FileId) {
         self.leave_paths(id);
-        if let Some(reading) = self.readings.get_mut(&id)
-            && !matches!(reading.place, Place::Unwanted { .. })
-        {
+        let Some(reading) = self.readings.get_mut(&id) else { return };
+        let ids = self.unwanted.entry((reading.device, reading.inode)).or_default();
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
+        // A rotated file finishes as such. With its position kept, a target that returns would read the files after it again.
+        if reading.is_at() {
             reading.place = Place::Unwanted { since: self.turns.now };
-            self.unwanted.entry((reading.device, reading.inode)).or_default().push(id);
             self.polled.push(id);
             self.enqueue(id);
         }

@@ -7,7 +7,7 @@ use crate::reading::{Content, Reading};
 use crate::siblings::{self, Sibling};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 impl Tailer {
     /// Those that nobody reads, newest first. `None` if the file of `reading` is not at hand.
@@ -68,7 +68,11 @@ fn content_of(reading: &Reading) -> Option<(Metadata, Fingerprint)> {
 fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
     let (born, own_born) = (sibling.created, own.created().ok());
     let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
-    own.modified().is_ok_and(|own| sibling.modified >= own) && !born_before
+    let Ok(modified) = own.modified() else { return false };
+    // The kubelet dates an archive by its compression and only then renames the next file, which may have been idle for long.
+    let is_dated_anew = own_packed && own_born.is_some_and(|born| born <= modified);
+    let is_renamed_later = is_dated_anew && sibling.format.is_none() && sibling.changed >= Some(modified);
+    is_renamed_later || (sibling.modified >= modified && !born_before)
 }
 
 /// Whether an archive only looks younger than the known file. The kubelet and most logging libraries date an archive by its compression,
@@ -81,6 +85,5 @@ fn is_older_archive(sibling: &Sibling, left: Option<Option<SystemTime>>) -> bool
 }
 
 fn deleted_at(meta: &Metadata) -> Option<SystemTime> {
-    let changed = Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec() as u32);
-    SystemTime::UNIX_EPOCH.checked_add(changed).filter(|_| meta.nlink() == 0)
+    siblings::changed_at(meta).filter(|_| meta.nlink() == 0)
 }

@@ -50,8 +50,7 @@ impl Tailer {
                 let is_restored = is_restored(&reading, &position);
                 let id = self.insert(reading, lines);
                 self.read_first(id);
-                // The files after an orphan may have been read under yet other labels.
-                if !is_restored && *position.target_key == *key {
+                if !is_restored {
                     found.push(id);
                 }
             } else {

@@ -166,3 +166,32 @@ fn a_file_that_was_rotated_while_labels_changed_is_read_to_its_end() {
     bench.targets[0].key = "labels changed".into();
     assert_eq!(bench.restart().go().taken_sorted(), texts(0, 4));
 }
+
+#[test]
+fn a_file_between_two_rotations_is_read_although_labels_changed() {
+    let mut bench = Bench::new("a.log", true);
+    bench.write("a.log", text(0, 1));
+    bench.go();
+    for round in 1..3 {
+        bench.rename("a.log", &format!("a.log.2026010{round}"));
+        bench.tick();
+        bench.write("a.log", text(round, 1));
+    }
+    bench.targets[0].key = "labels changed".into();
+    assert_eq!(bench.restart().go().taken_sorted(), texts(0, 3));
+}
+
+#[test]
+fn labels_that_change_after_a_rotation_and_change_back_repeat_nothing() {
+    let mut bench = Bench::new("a.log", true);
+    bench.write("a.log", text(0, 1));
+    for (round, key) in [(1, "two"), (2, "two"), (3, "two"), (4, "one")] {
+        bench.go().rename("a.log", &format!("a.log.2026010{round}"));
+        bench.tick();
+        bench.write("a.log", text(round, 1));
+        bench.go().targets[0].key = key.into();
+        bench.tailer.set_targets(bench.targets.clone());
+        bench.go().drain();
+    }
+    assert_eq!(bench.taken_sorted(), texts(0, 5));
+}
