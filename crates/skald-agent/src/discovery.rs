@@ -1,7 +1,7 @@
 //! Turns discovery results into targets to read.
 //!
 //! One task per discovery puts target groups into its scrape config's [`TargetTable`], which relabels them and records why any target is
-//! dropped. After each change, the reader is woken and takes the current table.
+//! dropped. After each change, the reader is woken, and soon takes the current table.
 
 mod targets;
 

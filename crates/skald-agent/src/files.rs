@@ -9,7 +9,7 @@ mod view;
 pub use source::FileSource;
 pub use view::{FileMetrics, View};
 
-use crate::discovery::TargetTable;
+use crate::discovery::{Found, TargetTable};
 use crate::intake::Intake;
 use futures::channel::oneshot;
 use futures::future::{Either, FutureExt, select};
@@ -17,7 +17,8 @@ use lines::FileLines;
 use parking_lot::Mutex;
 use skald_model::seam::{Clock, Spawner};
 use skald_pipeline::{Now, Pipeline, StageConfig};
-use skald_tail::{FileTarget, Next, Tailer, Waker};
+use skald_tail::{Next, Tailer, Waker};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -27,6 +28,11 @@ use tracing::{debug, warn};
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest sleep of the thread.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
+/// Targets are taken once they have not changed for this long. Scrape configs hear of a pod's new labels one after the other, and a file
+/// that two of them have at once is read twice.
+const SETTLE: Duration = Duration::from_millis(100);
+/// Longest wait for that.
+const SETTLE_MAX: Duration = Duration::from_secs(1);
 
 /// How one scrape config processes the lines of its files.
 pub struct FileJob {
@@ -67,7 +73,16 @@ impl FileReader {
         let (waker, ended) = (tailer.waker(), ended.shared());
         let shared = Arc::new(Shared { waker, clock: Arc::clone(&clock), orders: Mutex::default(), last_view: Arc::default(), ended });
         let room = Room { intake: Arc::clone(&intake), waker: tailer.waker(), spawner: Arc::clone(&spawner), asked: Arc::default() };
-        let thread = Thread { tailer, lines: FileLines::new(intake), jobs: None, clock, room, shared: Arc::clone(&shared), _alive: alive };
+        let thread = Thread {
+            tailer,
+            lines: FileLines::new(intake),
+            jobs: None,
+            changed: None,
+            clock,
+            room,
+            shared: Arc::clone(&shared),
+            _alive: alive,
+        };
         spawner.spawn_thread("files", Box::new(move || thread.run()));
         FileReader(shared)
     }
@@ -150,6 +165,8 @@ struct Thread {
     lines: FileLines,
     /// `None` until the first jobs arrive.
     jobs: Option<Vec<Arc<FileJob>>>,
+    /// Times of the first and the last change of targets that the tailer does not have yet.
+    changed: Option<(Duration, Duration)>,
     clock: Arc<dyn Clock>,
     room: Room,
     shared: Arc<Shared>,
@@ -191,24 +208,39 @@ impl Thread {
     /// How long to sleep; `None` if there is work to do.
     fn pause(&self, next: Next) -> Option<Duration> {
         let Next::At(at) = next else { return None };
-        let at = self.lines.next_deadline().map_or(at, |deadline| at.min(deadline));
+        let at = [self.lines.next_deadline(), self.targets_due()].into_iter().flatten().fold(at, Duration::min);
         Some(at.saturating_sub(self.clock.monotonic()).min(SLEEP_MAX))
     }
 
+    /// When to take the changed targets. The tailer first has to look for the files of its present ones.
+    fn targets_due(&self) -> Option<Duration> {
+        let (first, last) = self.changed.filter(|_| self.tailer.is_scanned())?;
+        Some((last + SETTLE).min(first + SETTLE_MAX))
+    }
+
     fn follow(&mut self, jobs: Option<Vec<Arc<FileJob>>>, targets: bool) {
-        let changed = targets || jobs.is_some();
-        self.jobs = jobs.or(self.jobs.take());
+        let now = self.clock.monotonic();
         // Targets that arrive before the jobs are picked up with the jobs.
-        let Some(jobs) = self.jobs.as_ref().filter(|_| changed) else { return };
-        let mut files: Vec<FileTarget> = Vec::new();
-        let mut known = Vec::new();
-        for job in jobs {
-            for found in job.table.lock().read() {
-                files.push(found.file.clone());
-                known.push((found.file.key.clone(), found.labels.clone(), Arc::clone(job)));
-            }
+        if targets && self.jobs.is_some() {
+            self.changed = Some((self.changed.map_or(now, |(first, _)| first), now));
         }
-        debug!(targets = files.len(), "file targets changed");
+        let is_due = jobs.is_some() || self.targets_due().is_some_and(|due| due <= now);
+        self.jobs = jobs.or(self.jobs.take());
+        let Some(jobs) = self.jobs.as_ref().filter(|_| is_due) else { return };
+        let (mut all, mut passed) = (Vec::new(), Vec::new());
+        let parts = |found: &Found, job| (found.file.clone(), (found.file.key.clone(), found.labels.clone(), Arc::clone(job)));
+        for job in jobs {
+            let mut table = job.table.lock();
+            all.extend(table.read().into_iter().map(|found| parts(found, job)));
+            passed.extend(table.take_passed().iter().map(|found| parts(found, job)));
+        }
+        // A pod may come and go at once. Its target stays for one scan, unless a later one has its files.
+        let mut paths: HashSet<String> = all.iter().map(|(file, _)| file.path.clone()).collect();
+        let present = all.len();
+        all.extend(passed.into_iter().rev().filter(|(file, _)| paths.insert(file.path.clone())));
+        self.changed = (all.len() > present).then_some((now, now));
+        debug!(targets = present, "file targets changed");
+        let (files, known) = all.into_iter().unzip();
         self.lines.set_targets(known);
         self.tailer.set_targets(files);
     }

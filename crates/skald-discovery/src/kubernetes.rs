@@ -168,6 +168,7 @@ impl Selectors<'_> {
             .filter(|text| !text.is_empty())
             .collect();
         let mut config = watcher::Config { field_selector: (!fields.is_empty()).then(|| fields.join(",")), ..watcher::Config::default() };
+        config.timeout = Some(client::WATCH_SECONDS);
         config.label_selector = selector.and_then(|selector| selector.label.clone()).filter(|text| !text.is_empty());
         match own {
             // The server answers this from an index in its cache. A paginated list would scan its whole database.

@@ -131,7 +131,10 @@ fn the_default_configuration_of_promtails_chart_ships_the_pods_of_its_node() {
     let first = container_log(&agent, "cart-7d9f8b6c5d-x2x4z", "uid-1", 300);
     agent.restart();
     let query = "{app=\"cart\", component=\"front\", container=\"main\", job=\"shop/cart\", namespace=\"shop\", node_name=\"node-1\", pod=\"cart-7d9f8b6c5d-x2x4z\", stream=\"stdout\"}";
-    let count = |query: &str| server.total(&format!("sum(count_over_time({query}[1000d]))"));
+    let count = |query: &str| {
+        let params = [("query", &*format!("sum(count_over_time({query}[1d]))")), ("time", "2026-01-03T00:00:00Z")];
+        integration_tests::vector_values(&server.ask("/loki/api/v1/query", &params).json()).iter().sum::<f64>()
+    };
     until("the first pod's lines", || (count(query) == first.len() as f64).then_some(()));
 
     let second = container_log(&agent, "pay-5c6d7e8f9a-q1w2e", "uid-2", 100);
@@ -139,6 +142,11 @@ fn the_default_configuration_of_promtails_chart_ships_the_pods_of_its_node() {
     api.events.send(json!({"type": "ADDED", "object": added})).unwrap();
     until("the second pod's lines", || (count("{job=\"shop/payments\"}") == second.len() as f64).then_some(()));
     assert_eq!(count("{namespace=\"shop\"}"), (first.len() + second.len()) as f64);
+    let brief = container_log(&agent, "job-x1y2z", "uid-3", 10);
+    for kind in ["ADDED", "DELETED"] {
+        api.events.send(json!({"type": kind, "object": pod("job-x1y2z", "uid-3", json!({}))})).unwrap();
+    }
+    until("the lines of a pod that came and went", || (count("{pod=\"job-x1y2z\"}") == brief.len() as f64).then_some(()));
     let labels = server.get("/loki/api/v1/labels?start=1767225600&end=1767398400").json();
     let labels = integration_tests::strings(&labels["data"]);
     assert_eq!(

@@ -70,6 +70,10 @@ pub struct TargetTable {
     rules: Rules,
     failures: TargetFailures,
     groups: BTreeMap<String, Vec<Judged>>,
+    /// Groups that were set since [`TargetTable::take_passed`].
+    fresh: HashSet<String>,
+    /// Their targets that are gone again.
+    passed: Vec<Found>,
 }
 
 #[derive(Debug)]
@@ -80,7 +84,7 @@ enum Judged {
 
 impl TargetTable {
     pub fn new(rules: Rules, failures: TargetFailures) -> Self {
-        TargetTable { rules, failures, groups: BTreeMap::new() }
+        TargetTable { rules, failures, groups: BTreeMap::new(), fresh: HashSet::new(), passed: Vec::new() }
     }
 
     pub fn rules(&self) -> &Rules {
@@ -89,7 +93,10 @@ impl TargetTable {
 
     /// Replaces the targets of one group. An empty list removes the group.
     pub fn replace(&mut self, group: &str, targets: Vec<LabelSet>) {
-        self.groups.remove(group);
+        let before = self.groups.remove(group).unwrap_or_default();
+        if !self.fresh.insert(group.to_owned()) {
+            self.passed.extend(before.into_iter().filter_map(|judged| if let Judged::Read(found) = judged { Some(found) } else { None }));
+        }
         let mut known: HashSet<Text> = self.read().iter().map(|found| Text::clone(&found.file.key)).collect();
         let judged: Vec<Judged> = targets.into_iter().map(|labels| self.rules.judge(labels)).collect();
         for target in &judged {
@@ -113,6 +120,12 @@ impl TargetTable {
     /// The active targets, without duplicate keys.
     pub fn read(&self) -> Vec<&Found> {
         self.split().0
+    }
+
+    /// The targets that came and were replaced or removed since the last call, oldest first.
+    pub fn take_passed(&mut self) -> Vec<Found> {
+        self.fresh.clear();
+        std::mem::take(&mut self.passed)
     }
 
     /// Some of the targets that are not read, each with its reason.

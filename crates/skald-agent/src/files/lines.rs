@@ -64,7 +64,10 @@ impl FileLines {
 
     /// Replaces the targets. If a file's stages changed, the old ones are flushed.
     pub(super) fn set_targets(&mut self, targets: Vec<(Text, LabelSet, Arc<FileJob>)>) {
-        self.targets = targets.into_iter().map(|(key, labels, job)| (key, Target { labels, job })).collect();
+        // A target that is gone may still come upon rotated files, as long as it has one open.
+        let open: FxHashSet<&Text> = self.files.values().map(|file| &file.key).collect();
+        self.targets.retain(|key, _| open.contains(key));
+        self.targets.extend(targets.into_iter().map(|(key, labels, job)| (key, Target { labels, job })));
         for (id, file) in &mut self.files {
             let Some(target) = self.targets.get(&file.key) else { continue };
             if target.job.stages != file.job.stages {

@@ -16,8 +16,10 @@ use skald_model::seam::{Clock, Disk};
 use super::request::{Credentials, Gate, Headers, Text};
 use crate::config::{InvalidKubernetesSd, KubernetesSdConfig, TlsConfig};
 
-/// A connection that is silent for this long is dead, because watches end within five minutes.
-const READ_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(310);
+/// The server ends each watch after this long, which is how one that hangs is noticed. Pods that come and go meanwhile may be missed.
+pub(super) const WATCH_SECONDS: u32 = 60;
+/// A connection that is silent for this long is dead.
+const READ_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(WATCH_SECONDS as u64 + 20);
 
 /// Why Kubernetes discovery cannot start.
 #[derive(Debug, thiserror::Error)]
