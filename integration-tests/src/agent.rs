@@ -78,8 +78,7 @@ impl Agent {
 
     /// Sends a signal and does not wait: `-HUP`, `-TERM`.
     pub fn signal(&self, signal: &str) {
-        let pid = self.child.as_ref().expect("it runs").id().to_string();
-        assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
+        crate::signal(self.child.as_ref().expect("it runs").id(), signal);
     }
 
     /// Sends SIGTERM and waits for the exit.

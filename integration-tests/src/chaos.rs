@@ -7,11 +7,10 @@ pub use report::Report;
 
 use crate::ledger::{Ledger, WRITERS};
 use crate::small_disk::SmallDisk;
-use crate::{Cluster, Cut, GENEROUS, Server, Wires, memory_mib};
+use crate::{Cluster, Cut, GENEROUS, Server, Wires, memory_mib, signal};
 use plan::{Fault, Ill, Plan, Who};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -368,10 +367,6 @@ impl Chaos {
     fn say(&self, what: &str) {
         eprintln!("{:>7.1} s  {what}", self.begun.elapsed().as_secs_f64());
     }
-}
-
-fn signal(pid: u32, signal: &str) {
-    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }
 
 /// Empties a directory, which may be a mount point.

@@ -1,7 +1,8 @@
 //! A whole cluster of real processes on this machine.
 
-use crate::{Server, Wires};
+use crate::{Server, Wires, until};
 use skald_testkit::{EtcdServer, S3Server};
+use std::collections::BTreeSet;
 
 /// Three ingesters in three zones, two distributors, two queriers, a compactor and optional rulers, with their own etcd and bucket. Killed
 /// and removed on drop.
@@ -30,7 +31,22 @@ impl Cluster {
     pub fn started(mut self) -> Self {
         self.all_mut().for_each(Server::begin);
         self.all().for_each(Server::wait_until_ready);
+        self.wait_until_whole();
         self
+    }
+
+    /// Waits until the distributors know the ingesters that run, and all of them take pushes.
+    #[track_caller]
+    pub fn wait_until_whole(&self) {
+        let running: BTreeSet<u16> = self.ingesters.iter().filter_map(|one| port_of(one.grpc_address())).collect();
+        until("all ingesters take pushes", || self.distributors.iter().all(|one| Self::active(one) == running).then_some(()));
+    }
+
+    /// The gRPC ports of the ingesters that take pushes, as far as `distributor` knows.
+    pub fn active(distributor: &Server) -> BTreeSet<u16> {
+        let ring = distributor.get_with("/ring", &[("accept", "application/json")]).json();
+        let active = ring["shards"].as_array().into_iter().flatten().filter(|one| one["state"] == "ACTIVE" && one["is_alive"] == true);
+        active.filter_map(|member| port_of(member["address"].as_str()?)).collect()
     }
 
     /// A cluster whose Skald processes are not started yet. They have fixed ports and connect to each other through `wires`.
@@ -82,6 +98,11 @@ impl Cluster {
             server.terminate();
         });
     }
+}
+
+/// Behind [`Wires`], a process has two addresses with one port.
+fn port_of(address: &str) -> Option<u16> {
+    address.rsplit(':').next()?.parse().ok()
 }
 
 /// A process that is not started yet, and reaches etcd and S3 at `host`, on these ports.

@@ -73,7 +73,7 @@ impl Running {
 
     /// Sends a signal and does not wait: `-INT`.
     pub fn signal(&self, signal: &str) {
-        assert!(Command::new("kill").args([signal, &self.child.id().to_string()]).status().unwrap().success());
+        crate::signal(self.child.id(), signal);
     }
 
     /// Waits until it has ended.

@@ -26,6 +26,7 @@ mod ports;
 mod process;
 mod python;
 mod server;
+mod signal;
 mod small_disk;
 mod tail;
 mod wires;
@@ -43,6 +44,7 @@ pub use ports::free_port;
 pub use process::{cpu_seconds, memory_mib};
 pub use python::python;
 pub use server::{Server, until};
+pub use signal::signal;
 pub use tail::{Forwarder, Frame, Tail, Tailed, tailed};
 pub use wires::{Cut, Harm, Way, Wires};
 

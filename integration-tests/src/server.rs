@@ -185,10 +185,9 @@ impl Server {
         child.wait().unwrap();
     }
 
-    /// Sends a signal and does not wait: `-KILL`, `-TERM`.
+    /// See [`crate::signal`].
     pub fn signal(&self, signal: &str) {
-        let pid = self.child.as_ref().expect("it runs").id().to_string();
-        assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
+        crate::signal(self.child.as_ref().expect("it runs").id(), signal);
     }
 
     /// Sends SIGTERM and waits for the exit.

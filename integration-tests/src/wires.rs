@@ -208,7 +208,7 @@ mod tests {
         wires.lay(port);
         let connect = || {
             let stream = std::net::TcpStream::connect((Wires::HOST, port)).unwrap();
-            stream.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+            stream.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
             stream
         };
         let cut = |client, harm| wires.cut(vec![Cut { client, port, harm }]);

@@ -333,7 +333,7 @@ fn metrics_parse_and_have_the_prefix() {
     assert_eq!(server.metric("skald_distributor_lines_received_total"), 720.0);
     assert_eq!(server.metric("skald_ingester_queue_bytes"), 0.0);
     server.flush();
-    assert_eq!(server.metric("skald_ingester_memory_bytes"), 0.0);
+    integration_tests::until("the memory is free", || (server.metric("skald_ingester_memory_bytes") == 0.0).then_some(()));
     assert_eq!(server.metric("skald_store_objects"), 1.0);
 }
 

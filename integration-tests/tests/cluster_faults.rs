@@ -5,7 +5,6 @@ use integration_tests::ledger::Ledger;
 use integration_tests::{Client, Cluster, Cut, GENEROUS, Harm, Server, Way, Wires, chaos, entries, form, now_ns, push_body, until};
 use serde_json::Value;
 use skald_testkit::S3Server;
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
@@ -20,20 +19,6 @@ fn found(querier: &str) -> Option<(Vec<String>, bool)> {
     let json: Value = answer.json();
     let lines = entries(&json).into_iter().map(|(_, line)| line).collect();
     Some((lines, json["warnings"].as_array().is_some_and(|warnings| !warnings.is_empty())))
-}
-
-/// Waits until a distributor knows the ingesters that run, and all of them take pushes.
-#[track_caller]
-fn wait_until_whole(cluster: &Cluster) {
-    let running: BTreeSet<String> = cluster.ingesters.iter().map(|server| server.grpc_address().to_owned()).collect();
-    until("all ingesters take pushes", || (active(cluster) == running).then_some(()));
-}
-
-/// Addresses of the ingesters that take pushes.
-fn active(cluster: &Cluster) -> BTreeSet<String> {
-    let ring: Value = cluster.distributors[0].get_with("/ring", &[("accept", "application/json")]).json();
-    let active = ring["shards"].as_array().unwrap().iter().filter(|member| member["state"] == "ACTIVE" && member["is_alive"] == true);
-    active.map(|member| member["address"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
@@ -82,20 +67,22 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
             (!is_marked).then_some(())
         });
     };
-    wait_until_whole(&cluster);
     push(&cluster, "a");
     // Replace a disk that held entries with an empty one.
     cluster.ingesters[2].kill();
     std::fs::remove_dir_all(cluster.ingesters[2].data_dir()).unwrap();
+    let config = cluster.ingesters[2].path().join("skald.yaml");
+    std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace("ring: {", "ring: {replication_factor: 1, ")).unwrap();
     cluster.ingesters[2].restart();
-    wait_until_whole(&cluster);
+    cluster.wait_until_whole();
+    until("it warns of its setting", || cluster.ingesters[2].log().contains("copies=3 configured=1").then_some(()));
     expect(&cluster, &["a"]);
     push(&cluster, "b");
     let leaving = &mut cluster.ingesters[1];
     assert_eq!(leaving.post("/ingester/prepare_shutdown", &[], b"").status, 204);
     assert_eq!(leaving.get("/ingester/prepare_shutdown").text().trim(), "set");
     assert!(leaving.terminate().success());
-    until("it has left", || (active(&cluster).len() == 2).then_some(()));
+    until("it has left", || (Cluster::active(&cluster.distributors[0]).len() == 2).then_some(()));
     expect(&cluster, &["a", "b"]);
     // One URL is enough: queriers forward pushes.
     cluster.queriers[1].push("", &push_body(&[("job", "chaos")], &[(now_ns(), "c")]));
@@ -140,7 +127,6 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
 fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies() {
     let settings = format!("auth_enabled: false\nquerier: {{fragment_min_size: 0, result_cache_size: 0}}\n{GENEROUS}{MAY_DELETE}");
     let Some(mut cluster) = Cluster::start(&settings) else { return };
-    wait_until_whole(&cluster);
     let start = now_ns() - 1_000_000_000;
     let lines: Vec<(i64, String)> = (0..100).map(|at| (start + at, format!("n={at} last={}", at % 10))).collect();
     cluster.distributors[0].push("", &push_body(&[("job", "shared")], &lines));
@@ -185,7 +171,6 @@ fn a_delete_is_in_force_at_once_on_a_querier_that_hears_nothing_from_etcd() {
     let Some(cluster) = Cluster::wired(&wires, &format!("auth_enabled: false\n{GENEROUS}{MAY_DELETE}")).map(Cluster::started) else {
         return;
     };
-    until("all ingesters take pushes", || (active(&cluster).len() == 3).then_some(()));
     let (deaf, at, count) = (&cluster.queriers[1], now_ns() - 5_000_000_000, r#"sum(count_over_time({job=~".+"}[1h]))"#);
     for job in ["a", "b", "c", "d"] {
         cluster.distributors[0].push("", &push_body(&[("job", job)], &[(at, "line".to_owned())]));
@@ -207,7 +192,6 @@ fn a_delete_is_in_force_at_once_on_a_querier_that_hears_nothing_from_etcd() {
 #[test]
 fn one_replica_is_read_wherever_each_has_flushed() {
     let Some(cluster) = Cluster::start(&format!("auth_enabled: false\n{GENEROUS}")) else { return };
-    wait_until_whole(&cluster);
     let start = now_ns() - 1_000_000_000;
     // Each push is too large to come with the tallies.
     let lines: Vec<(i64, String)> = (0..1000).map(|at| (start + at, format!("{at:01000}"))).collect();

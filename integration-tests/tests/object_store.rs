@@ -84,7 +84,7 @@ fn check_outage(folder: &str, fault: Fault) {
     if !matches!(fault, Fault::Slow(_)) {
         assert!(queued(&server) > 0 && server.metric("skald_store_upload_queue_objects") > 0.0, "{fault:?}");
         until("an upload fails", || (server.metric("skald_store_upload_failures_total") > 0.0).then_some(()));
-        assert!(server.log().contains("msg=\"upload failed, trying again later\""), "{}", server.log());
+        until("it is logged", || server.log().contains("msg=\"upload failed, trying again later\"").then_some(()));
     }
     if fault == Fault::Refuse {
         until("the breaker opens", || {
@@ -352,6 +352,11 @@ fn metadata_is_answered_without_blocks_and_a_needle_reads_few() {
     let mut server = skald_with(&proxy, "metadata", "compactor:\n  compaction_interval: 1s\n  index_min_objects: 2\n");
     server.restart();
     let (mut state, mut needle) = (7, String::new());
+    // A day that ends would be merged.
+    let to_midnight = 24 * HOUR_NS - now_ns() % (24 * HOUR_NS);
+    if to_midnight < HOUR_NS / 30 {
+        std::thread::sleep(std::time::Duration::from_nanos(to_midnight as u64));
+    }
     for part in 0..4 {
         let mut id = || (0..12).map(|_| char::from(b'a' + (random(&mut state) % 26) as u8)).collect::<String>();
         let mut line = || format!("level=info msg=\"request served\" id={} status=200 method=GET path=/api/v1/items", id());
@@ -367,6 +372,9 @@ fn metadata_is_answered_without_blocks_and_a_needle_reads_few() {
     });
     let whole: usize =
         Bucket::of("metadata").sizes("fake/").iter().filter(|(name, _)| name.contains("/incoming/")).map(|(_, size)| size).sum();
+    // The compactor reads objects too.
+    let config = server.path().join("skald.yaml");
+    std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace("interval: 1s", "interval: 1h")).unwrap();
     restart_cold(&mut server);
     proxy.take_exchanges();
     let (from, to) = (start.to_string(), now_ns().to_string());

@@ -122,7 +122,7 @@ fn recorded_series_arrive_though_nobody_took_them_for_a_while() {
     };
     let found = until("the series is there", series);
     assert_eq!(found["metric"], serde_json::json!({"__name__": "shop:lines", "by": "skald", "cluster": "eu", "job": "shop"}));
-    let signal = |name: &str| assert!(Command::new("kill").args([name, &prometheus.process.id().to_string()]).status().unwrap().success());
+    let signal = |name: &str| integration_tests::signal(prometheus.process.id(), name);
     // Kill the server while the receiver of samples is frozen.
     signal("-STOP");
     std::thread::sleep(Duration::from_secs(2));

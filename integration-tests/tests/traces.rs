@@ -103,6 +103,10 @@ fn a_push_and_a_query_are_one_trace_each_through_all_processes() {
     // The log level does not affect tracing.
     cluster.distributors.iter().for_each(|one| assert_eq!(one.post("/log_level?log_level=error", &[], b"").status, 200));
     let (push, query) = ("4bf92f3577b34da6a3ce929d0e0e4736", "0af7651916cd43dd8448eb211c80319c");
+    let untraced = [("content-type", "application/json"), ("x-scope-orgid", "team")];
+    until("the querier knows a distributor", || {
+        (cluster.queriers[0].post("/loki/api/v1/push", &untraced, br#"{"streams": []}"#).status != 503).then_some(())
+    });
 
     let (of_push, body) = (traced(push), push_body(&[("app", "a")], &[(now_ns(), "a line that is nobody's business")]));
     let headers = [("content-type", "application/json"), ("x-scope-orgid", "team"), ("traceparent", &of_push)];
@@ -157,7 +161,7 @@ fn the_standard_variables_count_and_the_last_spans_are_sent_at_the_end() {
     server.restart();
     server.push("", &push_body(&[("app", "a")], &[(now_ns(), "one")]));
     assert!(server.terminate().success());
-    let spans = receiver.spans.lock().unwrap().clone();
+    let spans = until("the spans are read", || Some(receiver.spans.lock().unwrap().clone()).filter(|spans| spans.len() >= 3));
     let names: Vec<&str> = spans.iter().map(|span| span["name"].as_str().unwrap()).collect();
     assert_eq!(names, ["fsync", "append", "POST /loki/api/v1/push"], "{spans:?}");
     let resource = &spans[0]["resource"];

@@ -1,14 +1,12 @@
 //! The yardstick loads a server, and its queries find the loaded data.
-#![allow(clippy::disallowed_methods, reason = "a free port is looked for on the machine")]
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
 #[test]
 fn questions_find_what_was_loaded() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = integration_tests::free_port();
     let mut command = Command::new(env!("CARGO_BIN_EXE_yardstick"));
     command.arg(here.join("samples")).arg("--skald").arg(integration_tests::skald_binary());
     command.arg("--config").arg(here.join("../deploy/bench.yaml"));

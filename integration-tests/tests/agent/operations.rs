@@ -111,7 +111,8 @@ fn a_file_that_may_be_read_only_later_is_read_soon_after() {
     let mode = |name: &str, mode: u32| std::fs::set_permissions(folder.path().join(name), Permissions::from_mode(mode)).unwrap();
     // Root can read everything, so it runs the agent as another user, who needs access to the binary.
     let program = folder.path().join("agent");
-    std::fs::copy(binary("skald-agent"), &program).unwrap();
+    // A file that this process had open for writing could be busy in the child of another test.
+    assert!(Command::new("cp").arg(binary("skald-agent")).arg(&program).status().unwrap().success());
     let mut command = Command::new(program);
     if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
         command.uid(65534).gid(65534);

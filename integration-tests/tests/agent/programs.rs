@@ -1,12 +1,8 @@
 //! Programs that send to the agent: `logger` by syslog, and pushes.
 
 use crate::common::{client, server};
-use integration_tests::{Agent, Client, now_ns, push_body, until};
+use integration_tests::{Agent, Client, free_port, now_ns, push_body, until};
 use std::process::Command;
-
-fn free_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
 
 #[track_caller]
 fn logger(port: u16, arguments: &[&str], message: &str) {

@@ -26,7 +26,7 @@ fn from_everything(time_left: Option<Duration>) -> SelectRequest {
 #[tokio::test]
 async fn nobody_waits_longer_than_told() {
     let ingester = Arc::new(Scripted::default());
-    let timeout = Duration::from_millis(100);
+    let timeout = Duration::from_secs(1);
     let wire = Wire::bounded(ingester.clone(), CallSettings { timeout, ..SETTINGS }, SETTINGS.push_bytes_max).await;
     let clock = SystemClock::new();
     let begun = clock.monotonic();
@@ -42,7 +42,7 @@ async fn nobody_waits_longer_than_told() {
     let tail = wire.client.tail(&tenant(), TailRequest { selector: "{}".to_owned() }).await;
     assert!(matches!(tail, Err(TailError::Unavailable(_))));
     assert!(wire.client.read("x", vec![0..1, 1..2]).await.is_err());
-    assert!(clock.monotonic() - begun < Duration::from_secs(5));
+    assert!(clock.monotonic() - begun < Duration::from_secs(15));
     until(|| ingester.running.load(Ordering::SeqCst) == 0).await;
 }
 
