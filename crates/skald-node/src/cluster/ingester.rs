@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use skald_config::S3Url;
 use skald_model::DiskId;
-use skald_ring::{Records, Registration};
+use skald_ring::{Records, Registration, Ring};
 use skald_rpc::ingester_routes;
 use skald_runtime::{Runtime, chain};
 use skald_store::{DataDir, ObjectStore};
@@ -60,6 +60,8 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
         process.stop("the ring counts the disk as lost, starting anew under another identity");
     };
     runtime.seams().spawner.spawn("identity", Box::pin(watch));
+    let compare = warn_of_other_copies(joined.ring.clone(), runtime.config().ring.replication_factor);
+    runtime.seams().spawner.spawn("replication factor", Box::pin(compare));
 
     // Connect in the background, since the bucket may be slow to respond.
     let process = runtime.clone();
@@ -74,6 +76,21 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
     };
     runtime.seams().spawner.spawn("store", Box::pin(upload));
     Ok(())
+}
+
+/// Only the first ingester's setting counts, so an operator who raises it later must be told.
+async fn warn_of_other_copies(ring: Ring, configured: usize) {
+    let mut view = ring.view();
+    while view.members.is_empty() {
+        view = ring.changed(&view).await;
+    }
+    if view.copies != configured {
+        tracing::warn!(
+            copies = view.copies,
+            configured,
+            "the ring ignores ring.replication_factor; change it with POST /ring?copies=NUMBER"
+        );
+    }
 }
 
 /// Opens the bucket and marks it as belonging to a cluster.
