@@ -235,9 +235,10 @@ impl Thread {
             passed.extend(table.take_passed().iter().map(|found| parts(found, job)));
         }
         // A pod may come and go at once. Its target stays for one scan, unless a later one has its files.
-        let mut paths: HashSet<String> = all.iter().map(|(file, _)| file.path.clone()).collect();
-        let present = all.len();
-        all.extend(passed.into_iter().rev().filter(|(file, _)| paths.insert(file.path.clone())));
+        let (present, mut last) = (all.len(), HashSet::new());
+        let paths: HashSet<String> = all.iter().map(|(file, _)| file.path.clone()).collect();
+        passed.retain(|(file, _)| !paths.contains(&file.path));
+        all.extend(passed.into_iter().rev().filter(|(file, (_, _, job))| last.insert((file.path.clone(), job.name.clone()))));
         self.changed = (all.len() > present).then_some((now, now));
         debug!(targets = present, "file targets changed");
         let (files, known) = all.into_iter().unzip();

@@ -21,6 +21,8 @@ pub(crate) struct Known {
     paths: FxHashSet<PathBuf>,
     /// The keys of their targets at startup.
     keys: FxHashSet<Arc<str>>,
+    /// Those from startup that were not resumed yet, and at whose path no other target had one.
+    latest: FxHashSet<FileId>,
     /// Those that another target has started from since the last [`Known::take_inherited`].
     inherited: FxHashSet<FileId>,
     /// Their inodes at startup, by fingerprint length and hash.
@@ -55,6 +57,11 @@ pub(crate) enum Begin {
 impl Known {
     pub(crate) fn new(positions: Vec<FilePosition>, plain: HashMap<PathBuf, u64>) -> Self {
         let mut known = Known { plain, ..Known::default() };
+        let mut keys_at: FxHashMap<&Path, FxHashSet<&str>> = FxHashMap::default();
+        for position in &positions {
+            keys_at.entry(&position.path).or_default().insert(&position.target_key);
+        }
+        let latest = positions.iter().filter(|position| keys_at[&*position.path].len() == 1).map(|position| position.id).collect();
         for position in positions {
             known.paths.insert(position.path.clone());
             known.keys.insert(position.target_key.clone());
@@ -64,11 +71,12 @@ impl Known {
             }
             known.keep(position);
         }
-        known
+        Known { latest, ..known }
     }
 
     /// Remembers a position to resume from.
     pub(crate) fn keep(&mut self, position: FilePosition) {
+        self.latest.remove(&position.id);
         self.open.entry(position.inode).or_default().push(position);
     }
 
@@ -130,6 +138,11 @@ impl Known {
     /// Whether a target had positions at startup.
     pub(crate) fn began_with(&self, key: &str) -> bool {
         self.keys.contains(key)
+    }
+
+    /// Whether no target can have read the files that followed this position's at its path.
+    pub(crate) fn is_latest(&self, id: FileId) -> bool {
+        self.latest.contains(&id)
     }
 
     /// Removes and returns a target's remaining positions.

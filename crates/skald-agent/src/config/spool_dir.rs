@@ -21,20 +21,19 @@ pub(super) fn beside(positions: &Path, disk: &dyn Disk, report: &mut Report) -> 
     if disk.list(&shared).is_err() {
         return if positions == usual { shared } else { own };
     }
-    let is_ours = match (positions == usual, claims(positions)) {
-        (true, true) => true,
-        (true, false) => !neighbours(positions, disk).iter().any(|other| claims(other)),
-        (false, true) if claims(&usual) => {
-            let why = format!(
-                "{} is left to the agent of {USUAL}; if it has this agent's unsent entries, name it in spool.dir",
-                shared.display()
-            );
-            report.warning(Place::default(), why);
-            false
-        }
-        (false, has_run) => has_run,
+    let rival = match (positions == usual, claims(positions)) {
+        (true, true) => None,
+        (true, false) => neighbours(positions, disk).into_iter().find(|other| claims(other)),
+        (false, true) => claims(&usual).then_some(usual),
+        (false, false) => return own,
     };
-    if is_ours { shared } else { own }
+    let Some(rival) = rival else { return shared };
+    let (shared, rival) = (shared.display(), rival.display());
+    report.warning(
+        Place::default(),
+        format!("{shared} is left to the agent of {rival}; if it has this agent's entries, name it in spool.dir"),
+    );
+    own
 }
 
 /// The positions files of the agents that have run in the same directory.

@@ -7,18 +7,22 @@ use crate::reading::{Content, Reading};
 use crate::siblings::{self, Sibling};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::time::SystemTime;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+/// A rotation renames a file this soon after it has compressed the one before.
+const ROTATION_MAX: Duration = Duration::from_secs(5);
 
 impl Tailer {
     /// Those that nobody reads, newest first. `None` if the file of `reading` is not at hand.
     pub(super) fn between(&self, reading: &Reading) -> Option<Vec<Sibling>> {
-        let ((own, head), is_packed) = (content_of(reading)?, reading.packed_as.is_some());
+        let ((own, head), archive) = (content_of(reading)?, reading.packed_as.as_deref().map(|(path, _)| &**path));
         let (mut selves, mut others) = (Vec::new(), Vec::new());
         for sibling in siblings::rotated(reading.real_path()) {
             let is_wanted = || self.is_read(&reading.target, &sibling) || self.targets.iter().any(|target| target.wants(&sibling.path));
             if sibling.inode == own.ino() {
                 selves.push(sibling);
-            } else if is_younger(&sibling, &own, is_packed)
+            } else if is_younger(&sibling, &own, archive)
                 && !is_wanted()
                 && let Ok(begins) = siblings::head(&sibling.path, sibling.format).map(|head| Fingerprint::of(&head))
             {
@@ -64,15 +68,17 @@ fn content_of(reading: &Reading) -> Option<(Metadata, Fingerprint)> {
 }
 
 /// Whether a rotated file was modified after `own` and not created before it. A compressed file's creation time is ignored, because it is
-/// the time of compression.
-fn is_younger(sibling: &Sibling, own: &Metadata, own_packed: bool) -> bool {
+/// the time of compression. `archive` is the path of `own` if that is compressed.
+fn is_younger(sibling: &Sibling, own: &Metadata, archive: Option<&Path>) -> bool {
     let (born, own_born) = (sibling.created, own.created().ok());
-    let born_before = !own_packed && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
+    let born_before = archive.is_none() && sibling.format.is_none() && matches!((born, own_born), (Some(born), Some(own)) if born < own);
     let Ok(modified) = own.modified() else { return false };
     // The kubelet dates an archive by its compression and only then renames the next file, which may have been idle for long.
-    let is_dated_anew = own_packed && own_born.is_some_and(|born| born <= modified);
-    let is_renamed_later = is_dated_anew && sibling.format.is_none() && sibling.changed >= Some(modified);
-    is_renamed_later || (sibling.modified >= modified && !born_before)
+    let is_renamed_next = own_born.is_some_and(|born| born <= modified)
+        && sibling.format.is_none()
+        && archive.is_some_and(|archive| sibling.path.file_name() > archive.file_name())
+        && sibling.changed.is_some_and(|at| (modified..modified + ROTATION_MAX).contains(&at));
+    is_renamed_next || (sibling.modified >= modified && !born_before)
 }
 
 /// Whether an archive only looks younger than the known file. The kubelet and most logging libraries date an archive by its compression,

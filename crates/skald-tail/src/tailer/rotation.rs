@@ -50,7 +50,8 @@ impl Tailer {
                 let is_restored = is_restored(&reading, &position);
                 let id = self.insert(reading, lines);
                 self.read_first(id);
-                if !is_restored {
+                // The files after an orphan may have been read under yet other labels.
+                if !is_restored && (*position.target_key == *key || self.known.is_latest(position.id)) {
                     found.push(id);
                 }
             } else {

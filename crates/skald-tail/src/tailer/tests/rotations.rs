@@ -442,11 +442,13 @@ fn a_directory_may_come_late_and_be_replaced() {
 fn a_file_that_was_idle_when_the_one_before_it_was_compressed_is_read() {
     let mut bench = Bench::new("a.log", true);
     bench.write("a.log.old", text(100, 1));
+    bench.write("a.log.1", text(101, 1));
     bench.tick();
     bench.write("a.log", text(0, 1));
     bench.go().rename("a.log", "a.log.20260101");
     bench.write("a.log", text(1, 1));
     bench.gzip_anew("a.log.20260101");
+    bench.rename("a.log.1", "a.log.2");
     bench.rename("a.log", "a.log.20260102");
     bench.write("a.log", text(2, 1));
     assert_eq!(bench.restart().go().taken_sorted(), texts(0, 3));

@@ -195,3 +195,26 @@ fn labels_that_change_after_a_rotation_and_change_back_repeat_nothing() {
     }
     assert_eq!(bench.taken_sorted(), texts(0, 5));
 }
+
+#[test]
+fn the_position_of_a_target_that_went_long_ago_brings_no_rotated_file_again() {
+    for restarts in [false, true] {
+        let mut bench = Bench::new("a.log", true);
+        bench.targets.push(target(&bench.dir, "two", "a.log"));
+        bench.write("a.log", text(0, 1));
+        bench.restart().go().restart().go().targets.pop();
+        bench.tailer.set_targets(bench.targets.clone());
+        for round in 1..4 {
+            bench.go().drain().rename("a.log", &format!("a.log.2026010{round}"));
+            bench.tick();
+            bench.write("a.log", text(round, 1));
+        }
+        bench.go().drain().taken();
+        bench.targets[0].key = "labels changed".into();
+        bench.tailer.set_targets(bench.targets.clone());
+        if restarts {
+            bench.restart();
+        }
+        bench.go().expect([]);
+    }
+}
