@@ -424,8 +424,8 @@ pub struct ParallelArgs {
 /// Arguments of `tail`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Reconnects up to five times after a lost connection, resuming ten seconds before the newest entry and repeating \
-nothing. Older entries that arrived meanwhile are not shown. Entries that the server dropped are reported on standard error.")]
+Reconnects up to five times after a lost connection, repeating nothing. Late entries that arrived meanwhile \
+are shown if they are within ten seconds and 1,000 entries of the newest. Entries that the server dropped are reported on standard error.")]
 pub struct TailArgs {
     /// The query.
     pub query: String,

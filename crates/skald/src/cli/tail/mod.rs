@@ -143,7 +143,7 @@ pub fn follow(client: &Client, follow: &Follow<'_>, cli: &Cli, console: &mut Con
     let printer = EntryPrinter::new(cli, follow.entries, follow.query, console);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(TailError::System)?;
     runtime.spawn(exit_if_stuck());
-    let (resume, missed_limit) = (Resume::new(follow.start, follow.limit), follow.limit.max(MISSED_LIMIT));
+    let (resume, missed_limit) = (Resume::new(follow.start, follow.limit, console.clock.now()), follow.limit.max(MISSED_LIMIT));
     let mut tail = Tail { client, connector, follow, printer, console, clock: SystemClock::new(), resume, missed_limit, gap: None };
     let result = runtime.block_on(tail.run());
     // A pending DNS lookup must not delay the exit.
@@ -277,9 +277,14 @@ impl Tail<'_, '_> {
         }
         let streams = if streams.is_null() { Value::Array(Vec::new()) } else { streams };
         let mut entries = answer::read_streams(streams)?;
-        let (now, received) = (self.clock.now(), entries.len());
-        entries.retain(|entry| self.resume.is_new(entry, now));
-        self.note_gap(&entries, received - entries.len());
+        let (now, mut of_gap) = (self.clock.now(), 0);
+        entries.retain(|entry| {
+            let is_new = self.resume.is_new(entry, now);
+            // The server sends the newest, so a repeat crowds entries of the gap out only if it is dated later.
+            of_gap += u64::from(self.gap.as_ref().is_some_and(|gap| is_new == (entry.at < gap.until)));
+            is_new
+        });
+        self.note_gap(of_gap);
         self.printer.follow(&entries, self.console)?;
         if let Some(dropped) = dropped_entries.filter(|dropped| !dropped.is_empty()) {
             self.console.notice(&dropped_text(&dropped));
@@ -287,11 +292,10 @@ impl Tail<'_, '_> {
         Ok(())
     }
 
-    /// Warns if the entries from the gap and the repeated ones reach the requested limit, because more may have been missed.
-    fn note_gap(&mut self, new: &[answer::Entry], repeated: usize) {
+    /// Warns if the entries from the gap reach the requested limit, because more may have been missed.
+    fn note_gap(&mut self, entries: u64) {
         let Some(gap) = &mut self.gap else { return };
-        let inside = (repeated + new.iter().filter(|entry| entry.at < gap.until).count()) as u64;
-        gap.left = gap.left.saturating_sub(inside);
+        gap.left = gap.left.saturating_sub(entries);
         if gap.left == 0 {
             self.gap = None;
             self.console.notice("more entries may have come while there was no connection than were sent now");

@@ -14,7 +14,9 @@ const SEEN_MAX: usize = 100_000;
 /// Where a new connection starts, and the entries from there on that it will receive again.
 pub struct Resume {
     start: Timestamp,
-    /// Entries until the first connection's limit is reached. That may have cut off entries before `first`, which must not come later.
+    /// When the first connection was made.
+    began: Timestamp,
+    /// Entries from before then until its limit is reached. That may have cut off entries before `first`, which must not come later.
     history_left: u64,
     first: Option<Timestamp>,
     /// How often each entry came. Stages can make different entries look the same.
@@ -28,8 +30,8 @@ type Identity = (Timestamp, u64);
 
 impl Resume {
     /// The first connection starts at `start`, with the newest `limit` entries.
-    pub fn new(start: Timestamp, limit: u64) -> Self {
-        Resume { start, history_left: limit, first: None, seen: BTreeMap::new(), before: BTreeMap::new() }
+    pub fn new(start: Timestamp, limit: u64, now: Timestamp) -> Self {
+        Resume { start, began: now, history_left: limit, first: None, seen: BTreeMap::new(), before: BTreeMap::new() }
     }
 
     /// Call this when a connection starts. Returns the time to start at.
@@ -49,7 +51,7 @@ impl Resume {
         }
         *self.seen.entry(identity).or_default() += 1;
         let first = *self.first.get_or_insert(entry.at);
-        self.history_left = self.history_left.saturating_sub(1);
+        self.history_left = self.history_left.saturating_sub(u64::from(entry.at < self.began));
         if self.history_left == 0 {
             self.start = self.start.max(first.min(now));
         }
@@ -82,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_new_connection_overlaps_and_drops_what_was_seen_as_often_as_it_was() {
-        let mut resume = Resume::new(at(1), 30);
+        let mut resume = Resume::new(at(1), 30, at(90));
         assert_eq!(come(&mut resume, &[(5, "a"), (27, "b"), (26, "late"), (27, "c"), (27, "c")]), [true; 5]);
         assert_eq!(resume.begin(), at(17));
         let again = [(25, "missed"), (26, "late"), (27, "b"), (27, "c"), (27, "c"), (27, "c"), (28, "b")];
@@ -92,8 +94,8 @@ mod tests {
 
     #[test]
     fn the_overlap_brings_nothing_that_the_limit_has_cut_off() {
-        for (limit, want) in [(2, 25), (3, 17)] {
-            let mut resume = Resume::new(at(1), limit);
+        for (limit, began, want) in [(2, 90, 25), (3, 90, 17), (2, 20, 17)] {
+            let mut resume = Resume::new(at(1), limit, at(began));
             come(&mut resume, &[(25, "a"), (27, "b")]);
             assert_eq!(resume.begin(), at(want));
         }
@@ -101,7 +103,7 @@ mod tests {
 
     #[test]
     fn an_entry_from_the_future_hides_no_others_and_comes_once() {
-        let mut resume = Resume::new(at(1), 30);
+        let mut resume = Resume::new(at(1), 30, at(90));
         come(&mut resume, &[(25, "a"), (160, "ahead"), (26, "b")]);
         assert_eq!(resume.begin(), at(16));
         assert_eq!(come(&mut resume, &[(26, "b"), (27, "in the gap"), (160, "ahead")]), [false, true, false]);
@@ -109,7 +111,7 @@ mod tests {
 
     #[test]
     fn the_overlap_shrinks_to_what_is_remembered() {
-        let mut resume = Resume::new(at(1), 30);
+        let mut resume = Resume::new(at(1), 30, at(90));
         let lines: Vec<String> = (0..SEEN_MAX).map(|line| line.to_string()).collect();
         come(&mut resume, &[(25, "a")]);
         come(&mut resume, &lines.iter().map(|line| (27, line.as_str())).collect::<Vec<_>>());
@@ -118,7 +120,7 @@ mod tests {
 
     #[test]
     fn without_an_entry_the_next_connection_begins_where_the_first_did() {
-        let mut resume = Resume::new(at(3), 30);
+        let mut resume = Resume::new(at(3), 30, at(90));
         assert_eq!([resume.begin(), resume.begin()], [at(3); 2]);
     }
 }
