@@ -56,7 +56,7 @@ impl RetentionClock {
         let first = started.max(newest).map_or(clock, |first| first.min(clock));
         if before.is_none() && newest.is_none() {
             // Nothing is stored yet, so there is time to correct the date.
-            self.keep(seams, EMPTY, clock).await;
+            self.keep(seams, EMPTY, first).await;
             return first;
         }
         let before = before.unwrap_or(Reached { time: first, at });

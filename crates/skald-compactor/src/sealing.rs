@@ -35,7 +35,7 @@ impl Compactor {
         for object in history.expected().filter(|name| !live.contains(name)) {
             error!(object, "a sealed data object is lost or hidden, and answers lack its entries; skald verify says more");
         }
-        let mut sealed = Vec::new();
+        let (mut sealed, mut is_sound) = (Vec::new(), true);
         for object in &table.objects {
             if !self.catalog.is_stored(object) || history.hash_of(&object.path).is_some() || is_late() {
                 continue;
@@ -43,6 +43,7 @@ impl Compactor {
             match hash_if_sound(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
                 Ok(Ok(hash)) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
                 Ok(Err(damage)) => {
+                    is_sound = false;
                     self.metrics.chain_failures.inc();
                     error!(object = object.path, error = chain(&damage), "a data object is damaged and is not sealed");
                 }
@@ -56,7 +57,7 @@ impl Compactor {
             hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
             self.metrics.sealed_objects.inc_by(objects);
         }
-        Ok(!is_late())
+        Ok(is_sound && !is_late())
     }
 
     /// Appends the manifest's changes to the table's chain. A failure does not block other work, since later manifests carry the changes

@@ -54,7 +54,6 @@ fn damage_before_the_seal_is_not_sealed_in() {
     server.run(server.compactor.seal_objects(Duration::MAX));
     assert!(matches!(server.findings()[..], [Finding::Damaged(_)]), "{:?}", server.findings());
     server.run(server.files().put(&name, sound)).expect("the disk works");
-    let server = server.restart(|_| {});
     server.run(server.compactor.seal_objects(Duration::MAX));
     assert_eq!((server.findings(), server.verify(TimeRange::ALL, &[])[&Day::of(at(25))].objects), (vec![], 1));
 }
