@@ -5,6 +5,7 @@ mod allocator;
 mod args;
 mod cluster;
 mod compact;
+mod places;
 mod ring;
 mod ring_page;
 mod rules;

@@ -1,6 +1,6 @@
 //! `skald serve`: every role in one process, wired leaf first.
 
-use crate::{Failure, Site, ring, storage, upload_all};
+use crate::{Failure, Site, places, ring, storage, upload_all};
 use axum::Router;
 use parking_lot::RwLock;
 use skald_config::Config;
@@ -17,6 +17,7 @@ use std::sync::Arc;
 pub async fn serve(runtime: Runtime) -> Result<Serving, Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let data_dir = DataDir::open(seams.disk.as_ref(), &config.storage.data_dir, seams.random.as_ref())?;
+    places::check(seams.disk.as_ref(), &config)?;
     let disk = data_dir.disk_id();
     let locks = (lock_store(&config, seams.disk.as_ref())?, data_dir);
     // The disk stays locked until everything that writes to it has stopped.

@@ -1,5 +1,5 @@
 use super::{Joined, MemberIngester, PUSH_BYTES_MAX, bucket_of, instance_address, instance_id};
-use crate::{Failure, Site, ring, storage, upload_all};
+use crate::{Failure, Site, places, ring, storage, upload_all};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
@@ -18,6 +18,7 @@ use std::sync::Arc;
 pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let (config, seams) = (runtime.config().clone(), runtime.seams().clone());
     let data_dir = DataDir::open(seams.disk.as_ref(), &config.storage.data_dir, seams.random.as_ref())?;
+    places::check(seams.disk.as_ref(), &config)?;
     let disk = data_dir.disk_id();
     runtime.on_stop("data directory", async move { drop(data_dir) });
     let ready = runtime.readiness().register("ingester");
