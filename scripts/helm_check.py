@@ -255,7 +255,7 @@ def check_derived() -> None:
     """What the chart writes into the configuration by itself."""
     cases = [
         ({"persistence": {"size": "2Ti"}}, "compactor", "retention_size", "1572864MiB"),
-        ({"config": {"compactor": {"retention_size": 0}}}, "compactor", "retention_size", 0),
+        ({"config": {"compactor": {"retention_size": 0}}}, "compactor", "retention_size", None),
         ({**BUCKET, "ingester": {"replicas": 1, "zones": ["a", "b", "c"]}}, "ring", "replication_factor", None),
     ]
     for values, section, key, wanted in cases:

@@ -151,7 +151,7 @@ impl Server {
             .process_group(0)
             .env_clear()
             .envs(self.environment.iter().cloned())
-            // As the upgrade notes say. The earlier release may not know the key.
+            // The earlier program may know neither columns nor the key.
             .envs((self.earlier.is_some() && earlier.is_none()).then_some(("SKALD_COMPACTOR__COLUMNAR_LINES", "false")))
             .args(self.arguments())
             .stdin(Stdio::null())

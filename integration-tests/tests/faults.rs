@@ -123,6 +123,49 @@ fn unknown_keys_are_refused_with_their_place_and_the_nearest_name() {
 }
 
 #[test]
+fn a_log_or_a_store_that_is_left_behind_is_told_of() {
+    let (mut server, at) = (Server::start(&unlimited()), now_ns());
+    let config = std::fs::read_to_string(server.path().join("skald.yaml")).unwrap();
+    let (own, other) = (server.data_dir().join("wal"), server.path().join("other"));
+    let configure = |server: &Server, more: &str| std::fs::write(server.path().join("skald.yaml"), format!("{config}{more}")).unwrap();
+    for (more, from, to) in [(format!("ingester: {{wal: {{dir: '{}'}}}}\n", other.display()), &own, &other), (String::new(), &other, &own)]
+    {
+        server.push("", &push_body(&[("job", "a")], &[(at, "one")]));
+        server.kill();
+        configure(&server, &more);
+        assert!(server.fails().contains(&format!("the write-ahead log in '{}' may have entries", from.display())));
+        std::fs::rename(from, to).unwrap();
+        server.restart();
+        assert_eq!(entries(&select_all(&server, "{job=\"a\"}", at)).len(), 1);
+    }
+    server.flush();
+    assert!(server.terminate().success() && !server.log().contains("storage.url has changed"));
+    // After an orderly stop there is nothing to move.
+    configure(&server, &format!("ingester: {{wal: {{dir: '{0}'}}}}\nstorage: {{url: 'file://{0}.objects'}}\n", other.display()));
+    server.restart();
+    assert!(server.log().contains("storage.url has changed"), "{}", server.log());
+}
+
+#[test]
+fn slips_that_could_cost_logs_are_told_of() {
+    let config =
+        "compactor: {retention_size: 0}\nruntime_config: {file: overrides.yaml, period: 1s}\nlimits_config: {retention_period: 1d}\n";
+    let mut server = Server::stopped(config).variable("SKALD_LIMITS_CONFIG_RETENTION_PERIOD", "7y");
+    let overrides = server.path().join("overrides.yaml");
+    std::fs::write(&overrides, "overrides: {audit: {retention_period: 7y}, dev: {retention_period: 1h}}").unwrap();
+    server.restart();
+    let log = server.log();
+    assert!(log.contains("retention_size is only 0 bytes") && log.contains("did you mean SKALD_LIMITS_CONFIG__RETENTION_PERIOD?"), "{log}");
+    std::fs::write(&overrides, "overrides: {}").unwrap();
+    until("the warning", || server.log().contains("shorten retention_period\" first=audit tenants=1").then_some(()));
+    assert_eq!(server.log().matches("shorten retention_period").count(), 1);
+    for command in [&["hold", "create", "--reason=a"][..], &["delete", "create", "{job=\"a\"}"]] {
+        let ran = server.cli(&[command, &["--from=20260119"]].concat());
+        assert!(ran.code == 2 && ran.stderr.contains("would be taken for an epoch time"), "{ran:?}");
+    }
+}
+
+#[test]
 fn a_port_in_use_is_named() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();

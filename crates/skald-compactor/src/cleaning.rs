@@ -55,6 +55,7 @@ impl Compactor {
 
     async fn clean_tenant(&self, tenant: &TenantId, now: Timestamp, seen: &mut HashSet<(String, u64)>) {
         let periods = Arc::new(Periods::new(&self.limits.limits(tenant), now).unwrap_or_else(|why| {
+            self.metrics.retention_failures.inc();
             error!(%tenant, why, "a rule of retention_stream cannot be parsed, nothing of the tenant is removed for its age");
             Periods::default()
         }));

@@ -115,6 +115,9 @@ fn shown(value: &Value) -> String {
 }
 
 fn unknown_key(keys: &[Key], name: &str) -> String {
+    if name == "retention_enabled" {
+        return "unknown key; retention is always on, so to keep logs leave retention_period and retention_stream out too".to_owned();
+    }
     match nearest(name, keys.iter().map(|key| key.name)) {
         Some(nearest) => format!("unknown key; did you mean '{nearest}'?"),
         None => format!("unknown key; known here: {}", keys.iter().map(|key| key.name).collect::<Vec<_>>().join(", ")),

@@ -312,7 +312,7 @@ settings! {
         /// Number of unindexed objects in a tenant's day that triggers an index build. 64MiB of them also does, or two for a past day.
         /// Lower means fewer footer reads; higher means fewer index writes.
         pub index_min_objects: usize,
-        /// Total size of data objects above which the oldest days are removed, regardless of `retention_period`. Unset or 0 is no limit.
+        /// Total size of data objects above which the oldest days are removed, regardless of `retention_period`. Unset is no limit; 0 keeps only today.
         pub retention_size: Option<ByteSize>,
         /// How long expired files are kept so that `skald fsck --undelete` can restore them. Longer needs more space. On a nearly full disk
         /// they are deleted immediately.

@@ -8,6 +8,7 @@ mod blocked;
 mod check;
 mod config;
 mod defaults;
+mod doubts;
 mod duration;
 mod limits;
 mod load;
@@ -34,6 +35,7 @@ pub use config::{
     CompactorConfig, Config, DistributorConfig, GenerationConfig, IngesterConfig, LogFormat, LogLevel, Mode, OtlpDefaults, QuerierConfig,
     RingConfig, RuntimeConfig, S3Config, ServerConfig, StorageConfig, TelemetryConfig, TlsConfig, WalConfig,
 };
+pub use doubts::doubts;
 pub use duration::{format_duration, parse_duration};
 pub use limits::{Limits, ShardStreams, TenantLimits};
 pub use load::{Flag, Loaded, Source, load};

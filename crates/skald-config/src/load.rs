@@ -9,9 +9,9 @@ use skald_model::seam::Disk;
 use std::path::PathBuf;
 
 /// What the environment variables of the configuration begin with.
-const PREFIX: &str = "SKALD_";
+pub(crate) const PREFIX: &str = "SKALD_";
 /// What stands between the levels of a key in a variable's name.
-const SEPARATOR: &str = "__";
+pub(crate) const SEPARATOR: &str = "__";
 
 /// Where a configuration comes from.
 #[derive(Debug, Clone)]

@@ -8,7 +8,7 @@ use figment::providers::Serialized;
 use figment::value::{Dict, Value};
 use skald_model::TenantId;
 use skald_model::seam::{Clock, Disk, Spawner, run_blocking};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -63,12 +63,23 @@ impl Overrides {
                 return Ok(false);
             }
             let tenants = parse(&path.display().to_string(), &bytes, &self.defaults, self.tenant_count() > 0)?;
-            self.tenants.store(Arc::new(tenants));
+            let before = self.tenants.swap(Arc::new(tenants));
+            if let (Some(_), shortened @ [first, ..]) = (&last.bytes, &self.shortened(&before)[..]) {
+                warn!(%first, tenants = shortened.len(), "the new limits shorten retention_period");
+            }
             last.bytes = Some(bytes);
             Ok(true)
         });
         last.error = outcome.as_ref().err().map(ToString::to_string);
         outcome
+    }
+
+    /// The tenants whose entries are now kept for less time than with the limits `before`.
+    fn shortened(&self, before: &HashMap<TenantId, Arc<Limits>>) -> Vec<TenantId> {
+        let kept = |limits: &Limits| if limits.retention_period.is_zero() { Duration::MAX } else { limits.retention_period };
+        let now = self.tenants.load();
+        let all: BTreeSet<&TenantId> = before.keys().chain(now.keys()).collect();
+        all.into_iter().filter(|tenant| kept(&self.limits(tenant)) < kept(before.get(tenant).unwrap_or(&self.defaults))).cloned().collect()
     }
 
     /// What was wrong with the file at the last look.

@@ -5,6 +5,7 @@ mod holds;
 use crate::deletion::{NoLogQuery, has_stages};
 use crate::service::{Deletes, DeletesError};
 use axum::Router;
+use axum::body::HttpBody as _;
 use axum::extract::{Request as HttpRequest, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -92,6 +93,7 @@ fn called(request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), R
 }
 
 async fn create(State(api): State<Api>, request: HttpRequest) -> Result<Response, Refused> {
+    let has_body = !request.body().is_end_stream();
     let (tenant, params) = asked(&api, request)?;
     let get = |name: &str| params.get(name).map_or("", String::as_str);
     let invalid = |text: &str| Refused::Invalid(text.to_owned());
@@ -102,6 +104,10 @@ async fn create(State(api): State<Api>, request: HttpRequest) -> Result<Response
     let has_stages = has_stages(query).map_err(|NoLogQuery| invalid("invalid query expression"))?;
     let now = api.clock.now();
     let start = time(get("start"), "start")?.ok_or_else(|| invalid("start time not set"))?;
+    if has_body && get("end").is_empty() {
+        // It may have the end, without which more would be deleted.
+        return Err(invalid("the body is not read: give end in the URL"));
+    }
     let end = time(get("end"), "end")?.unwrap_or(now);
     if end > now {
         return Err(invalid("deletes in the future are not allowed"));
@@ -269,6 +275,14 @@ mod tests {
         assert_eq!(server.call("GET", "").await.1, "null");
         let (status, text, _) = server.call("DELETE", &format!("request_id={id}")).await;
         assert_eq!((status, text.as_str()), (404, "could not find delete request with given id\n"));
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn an_end_in_the_body_does_not_widen_a_request() {
+        let (server, (url, _)) = (server("filter-only"), ALL.split_once("&end").expect("it has an end"));
+        let request = http::Request::post(format!("/loki/api/v1/delete?{url}")).header("x-scope-orgid", "t");
+        let response = server.router.clone().oneshot(request.body(Body::from("end=1767142800")).expect("valid")).await;
+        assert_eq!((response.expect("it answers").status().as_u16(), server.call("POST", url).await.0), (400, 204));
     }
 
     #[tokio::test(flavor = "current_thread")]

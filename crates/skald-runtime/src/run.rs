@@ -56,6 +56,7 @@ where
         None
     });
     info!(name, version = env!("CARGO_PKG_VERSION"), memory_limit = %loaded.config.memory_limit, "starting");
+    skald_config::doubts(&source, &loaded.config).iter().for_each(|doubt| warn!("{doubt}"));
     let code = tokio.block_on(async {
         match signals() {
             Ok(signals) => supervise(loaded, metrics, logging.control, traces, signals, start).await,

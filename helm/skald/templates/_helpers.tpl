@@ -71,6 +71,8 @@ http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}.svc:3100
   {{- $_ := set $config "compactor" (dict "retention_size" (printf "%dMiB" (div (mul $mib 3) 4))) }}
 {{- end }}
 {{- $config = mustMergeOverwrite $config (deepCopy .Values.config) }}
+{{- /* Values cannot unset the cap, and to Skald itself 0 means only today. */}}
+{{- if regexMatch "^0+ *[a-zA-Z]*$" (dig "compactor" "retention_size" "" $config | toString) }}{{ $_ := unset $config.compactor "retention_size" }}{{ end }}
 {{- $_ := set $config.server "graceful_shutdown_timeout" (printf "%ds" (sub .Values.terminationGracePeriodSeconds 10)) }}
 {{- $_ := set $config.storage "data_dir" "/var/lib/skald" }}
 {{- toYaml $config }}

@@ -29,6 +29,7 @@ impl Periods {
         let mut rules: Vec<&StreamRetention> = limits.retention_stream.iter().collect();
         rules.sort_by_key(|rule| (std::cmp::Reverse(rule.priority), rule.period));
         let compile = |StreamRetention { selector, period, .. }: &StreamRetention| match Selector::parse(selector) {
+            Ok(parsed) if parsed.matchers().is_empty() => Err(format!("'{selector}' selects every stream: use retention_period")),
             Ok(parsed) => Ok((parsed, Expiry { rule: Rule::Stream(selector.clone(), *period), cutoff: cutoff(*period, now) })),
             Err(error) => Err(format!("'{selector}' is not a selector: {error}")),
         };

@@ -134,8 +134,7 @@ impl Planner<'_> {
             let size = self.limits.limits(&tenant).retention_size;
             (size.0 > 0).then(|| (self.tables_of(&tenant), size, Rule::TenantSize(size)))
         };
-        let in_all =
-            self.config.compactor.retention_size.filter(|size| size.0 > 0).map(|size| (self.tables(), size, Rule::TotalSize(size)));
+        let in_all = self.config.compactor.retention_size.map(|size| (self.tables(), size, Rule::TotalSize(size)));
         let limits: Vec<_> = self.catalog.tenants().into_iter().filter_map(of_tenant).chain(in_all).collect();
         let mut decided: HashSet<TableId> = verdicts.iter().map(|day| day.table.clone()).collect();
         for (mut tables, size, rule) in limits {

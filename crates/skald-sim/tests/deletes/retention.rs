@@ -76,12 +76,12 @@ fn a_tenant_over_its_size_loses_its_oldest_days_but_no_held_one() {
 }
 
 #[test]
-fn a_total_size_of_zero_is_no_limit() {
-    for (size, want) in [(0, "a1 a25"), (1, "a25")] {
-        let server = keeping(0, &[]).restart(|world| world.config.compactor.retention_size = Some(ByteSize(size)));
-        server.store("a1 a25");
+fn a_wrong_or_empty_selector_suspends_retention() {
+    for (selector, want) in [("{}", "a1"), ("app=a", "a1"), (r#"{app="a"}"#, "")] {
+        let server = keeping(0, &[("a", 1)]).restart(|world| world.limits.retention_stream[0].selector = selector.to_owned());
+        server.store("a1");
         server.compact_after(0);
-        assert_eq!(server.shown(), want);
+        assert_eq!(server.shown(), want, "{selector}");
     }
 }
 

@@ -64,6 +64,7 @@ fn cancel(client: &Client, id: &str, force: bool, console: &mut Console) -> Resu
 
 /// Prints the id of the request.
 fn create(client: &Client, args: &DeleteCreateArgs, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
+    time::refuse_compact_dates([args.time.from.as_deref(), args.time.to.as_deref()])?;
     let range = time::range(&args.time, console.clock.now(), &time::zone(cli.output.timezone))?;
     // Whole seconds, as logcli sends them, unless rounding would move an end that the user gave.
     let text = |at: Timestamp, given: &Option<String>| match jiff::Timestamp::from_nanosecond(at.0.into()) {

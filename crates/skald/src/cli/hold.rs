@@ -53,6 +53,7 @@ pub fn run(client: &Client, command: &HoldCommand, cli: &Cli, console: &mut Cons
     let zone = time::zone(cli.output.timezone);
     match command {
         HoldCommand::Create { from, to, reason } => {
+            time::refuse_compact_dates([Some(from), to.as_deref()])?;
             let mut parameters = vec![("reason", reason.clone())];
             for (name, flag, text) in [("start", "--from", Some(from.as_str())), ("end", "--to", to.as_deref())] {
                 let at = time::parse_flag(flag, text, console.clock.now(), &zone)?;

@@ -49,6 +49,18 @@ pub fn parse_flag(flag: &'static str, text: Option<&str>, now: Timestamp, zone: 
     text.map(|text| parse_time(text, now, zone)).transpose().map_err(|source| CliError::Time { flag, source })
 }
 
+/// For commands that delete or protect entries: refuses a number that is more likely a date, such as 20260119, than an epoch time.
+///
+/// # Errors
+/// A usage error.
+pub fn refuse_compact_dates(texts: [Option<&str>; 2]) -> Result<(), CliError> {
+    let is_doubtful = |text: &&str| [4, 6, 8, 12, 14].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
+    match texts.into_iter().flatten().map(str::trim).find(is_doubtful) {
+        Some(text) => Err(CliError::Usage(format!("{text} would be taken for an epoch time; write a date such as 2026-01-19T10:00"))),
+        None => Ok(()),
+    }
+}
+
 /// Reads a duration: numbers with the units ns, us, ms, s, m, h, d, w and y (of 365 days), one after the other.
 ///
 /// # Errors
