@@ -1,6 +1,6 @@
 use crate::s3_objects::{SseConfig, StorageClass};
 use crate::setting::{plain, settings};
-use crate::{AzureConfig, BucketUrl, ByteSize, GcsConfig, Limits, RuleStorage, RulerConfig, StoreUrl};
+use crate::{AccessConfig, AzureConfig, BucketUrl, ByteSize, GcsConfig, HttpTlsConfig, Limits, RuleStorage, RulerConfig, StoreUrl};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -22,13 +22,15 @@ settings! {
     /// The whole configuration.
     pub struct Config {
         /// Whether requests must set their tenant in `X-Scope-OrgID`. If off, all data belongs to the tenant `fake`. Off by default in
-        /// `skald serve`.
+        /// `skald serve`. It asks for no credentials: see `access`.
         pub auth_enabled: bool,
         /// Memory available to the process. The default budgets and cache sizes are derived from it. Defaults to the cgroup limit or the
         /// machine's memory.
         pub memory_limit: ByteSize,
         /// Ports, logging and shutdown.
         pub server: ServerConfig,
+        /// Who may do what.
+        pub access: AccessConfig,
         /// By what the processes of a cluster find each other. `skald serve` has no need of it.
         pub ring: RingConfig,
         /// Traces of requests.
@@ -71,6 +73,11 @@ settings! {
         pub http_server_write_timeout: Duration,
         /// How long an idle connection to the HTTP port stays open; 0 is no limit. Longer means fewer reconnects.
         pub http_server_idle_timeout: Duration,
+        /// TLS on the HTTP port. In a cluster, set it for all processes or for none.
+        pub http_tls: HttpTlsConfig,
+        /// Host names by which browsers may reach a loopback listener, and origins whose pages may push, change things and tail, such as
+        /// `logs.example.com` or `https://tools.example.com:8443` ([web pages](security.md#web-pages)).
+        pub allowed_hosts: Vec<String>,
         /// IP address for gRPC; empty means all addresses. `skald serve` defaults to 127.0.0.1.
         pub grpc_listen_address: String,
         /// Port for gRPC pushes and calls between processes; 0 picks a free one.

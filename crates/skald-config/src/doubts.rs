@@ -24,6 +24,9 @@ pub fn doubts(source: &Source, config: &Config, disk: &dyn Disk) -> Vec<String> 
                 .push(format!("{section}.retention_size is only {bytes} bytes, which removes every day but today; unset it for no limit"));
         }
     }
+    if config.access.file.is_some() && config.access.key_file.is_none() && !config.ring.peers.is_empty() {
+        doubts.push("with access.file, the processes in ring.peers tell the ring only to those that have access.key_file".to_owned());
+    }
     doubts
 }
 

@@ -4,6 +4,7 @@
 //! place and the nearest known key, and reports every problem at once. [`Overrides`] adds limits of single tenants from a file that may change while
 //! the process runs. What operators read about the keys is rendered from the doc comments here ([`reference()`]).
 
+mod access;
 mod blocked;
 mod check;
 mod clouds;
@@ -35,6 +36,7 @@ mod yaml;
 #[cfg(test)]
 mod test_disk;
 
+pub use access::{AccessConfig, HttpTlsConfig};
 pub use blocked::{AskedQuery, BlockedQuery, query_hash};
 pub use check::{ConfigError, Problem, nearest};
 pub use clouds::{AzureConfig, GcsConfig};
@@ -62,4 +64,4 @@ pub use size::ByteSize;
 pub use store_url::{BucketKind, BucketUrl, StoreUrl, WrongStoreUrl};
 pub use stream_retention::StreamRetention;
 pub use text::{NotText, decode_text};
-pub use yaml::{yaml_error, yaml_options};
+pub use yaml::{read_bytes, yaml_error, yaml_options};

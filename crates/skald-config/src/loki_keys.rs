@@ -39,7 +39,7 @@ const KEYS: &[(&str, &str, &str)] = &[
     ("storage_config", "azure", OWN_CONTAINER),
     ("storage_config", "alibabacloud bos swift cos", OTHER_STORE),
     ("storage_config", "*", "remove it, Skald keeps its index with its data"),
-    ("server", "http_tls_config tls_*", "end TLS for HTTP at a proxy; for gRPC see server.grpc_tls"),
+    ("server", "http_tls_config tls_*", "set server.http_tls or server.grpc_tls instead"),
     ("server", "grpc_tls_config", "set server.grpc_tls instead"),
     ("server", "grpc_server_max_recv_msg_size", "set distributor.max_recv_msg_size instead"),
     ("server", "http_path_prefix", "remove it, and let a proxy take the prefix off"),

@@ -98,7 +98,13 @@ impl Config {
         let is_prefix = !ring.prefix.is_empty() && ring.prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
         must(is_prefix, "ring.prefix", "must consist of letters, digits and -_./".to_owned());
         must(ring.username.is_some() == ring.password_file.is_some(), "ring.password_file", "goes with ring.username".to_owned());
+        for host in &server.allowed_hosts {
+            let url = if host.contains("://") { host.clone() } else { format!("http://{host}") };
+            let is_origin = is_http(&url) && url.matches('/').count() == 2 && !url.contains(['*', '@']);
+            must(is_origin, "server.allowed_hosts", format!("'{host}' is not of the form host, host:port or https://host"));
+        }
         let pairs = [
+            ("server.http_tls.key_file", &server.http_tls.cert_file, &server.http_tls.key_file),
             ("server.grpc_tls.key_file", &server.grpc_tls.cert_file, &server.grpc_tls.key_file),
             ("ring.tls.key_file", &ring.tls.cert_file, &ring.tls.key_file),
         ];

@@ -112,8 +112,11 @@ impl YamlFile {
     }
 }
 
-/// The bytes of a file of acceptable size.
-pub(crate) fn read_bytes(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ConfigError> {
+/// The bytes of a file with settings. Blocks on the disk.
+///
+/// # Errors
+/// It cannot be read, or is larger than 16 MiB.
+pub fn read_bytes(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ConfigError> {
     let failed = |source| ConfigError::Read { path: path.to_owned(), source };
     let file = disk.open(path).map_err(failed)?;
     let len = file.len().map_err(failed)?;

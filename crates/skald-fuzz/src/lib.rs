@@ -4,6 +4,7 @@
 //! (`make fuzz`), and under libFuzzer in the `fuzz` directory. All check that no input causes a panic or hang, that memory is bounded by
 //! the input, and that decoded values round-trip.
 
+mod access;
 mod agent;
 mod case;
 mod columnar;
@@ -61,6 +62,8 @@ pub const TARGETS: &[Target] = &[
     wal::BODIES,
     config::YAML,
     config::URL,
+    access::FILE,
+    access::HEADERS,
     pipeline::STAGES,
     pipeline::YAML,
     pipeline::CONTAINER,

@@ -1,12 +1,11 @@
 //! The ingester's own routes.
 
 use crate::service::Ingester;
-use axum::Router;
 use axum::http::StatusCode;
-use axum::routing::get;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use skald_model::seam::within;
+use skald_runtime::{Routes, route};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 impl Ingester {
     /// `/flush`: answers once all that was acknowledged before is flushed, and then does `and_then` in the background. Both go on if the
     /// client leaves.
-    pub fn routes(&self, and_then: AfterFlush) -> Router {
+    pub fn routes(&self, and_then: AfterFlush) -> Routes {
         let ingester = self.clone();
         let flush = move || async move {
             let (background, (flushed, is_flushed)) = (ingester.clone(), oneshot::channel());
@@ -34,6 +33,6 @@ impl Ingester {
                 _ => Err((StatusCode::SERVICE_UNAVAILABLE, "the flush is not done yet and goes on; if it is failing, the log says why\n")),
             }
         };
-        Router::new().route("/flush", get(flush.clone()).post(flush))
+        Routes::new().on(&route::FLUSH, flush)
     }
 }

@@ -51,6 +51,11 @@ impl TenantId {
         Ok(TenantId(id.into()))
     }
 
+    /// The tenant of every request when `auth_enabled` is off.
+    pub fn without_tenants() -> Self {
+        TenantId("fake".into())
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -2,6 +2,7 @@
 //! `skald config`.
 
 use crate::Failure;
+use skald_access::Access;
 use skald_config::{BucketUrl, Config, Limits, Overrides};
 use skald_model::seam::Disk;
 use skald_runtime::{Tls, chain};
@@ -56,6 +57,13 @@ impl Program {
         let (mut problems, mut of_tenants) = (Vec::new(), Vec::new());
         let overrides = Overrides::load(config, disk.clone()).map_err(|error| problems.push(chain(&error).to_string())).ok();
         problems.extend(Tls::of_grpc_port(config, disk.clone()).err().map(|error| error.to_string()));
+        problems.extend(Tls::of_http_port(config, disk.clone()).err().map(|error| error.to_string()));
+        problems.extend(Access::problems(config, disk.as_ref()).iter().map(|error| chain(error)));
+        let members_are_known = config.access.key_file.is_some() || config.server.grpc_tls.ca_file.is_some();
+        if config.access.file.is_some() && !members_are_known && !matches!(self, Program::Serve | Program::Compactor) {
+            let why = "so that the processes of the cluster can prove themselves to each other";
+            problems.push(format!("access.file needs access.key_file or server.grpc_tls.ca_file, {why}"));
+        }
         if matches!(self, Program::Serve | Program::Ruler) {
             problems.extend(skald_ruler::check_settings(&config.ruler, disk.as_ref()).err().map(|error| error.to_string()));
             for (section, own) in distinct(config, overrides.as_deref(), |limits| &limits.ruler_alertmanager_config) {

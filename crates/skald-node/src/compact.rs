@@ -1,10 +1,9 @@
 //! `skald-compactor`: a compactor that runs separately from the servers writing to the bucket.
 
 use crate::{Failure, Site, cluster, storage};
-use axum::Router;
 use skald_compactor::Compactor;
 use skald_ring::Records;
-use skald_runtime::{Runtime, chain};
+use skald_runtime::{Routes, Runtime, chain};
 use skald_store::owner::is_of_cluster;
 use skald_store::{CacheSizes, Catalog, DataDir, ObjectStore, StoreError};
 use std::sync::Arc;
@@ -25,7 +24,7 @@ pub async fn compact(runtime: Runtime, records: Option<Arc<dyn Records>>) -> Res
     let site = Site { config, limits: runtime.tenant_limits()?, seams, metrics: runtime.metrics().clone(), disk, known_as: disk };
     let (store_ready, part) = (runtime.readiness().register("store"), runtime.readiness().register("compactor"));
     part.not_ready("listing the object store");
-    runtime.serve(Router::new(), tonic::service::Routes::default()).await?;
+    runtime.serve(Routes::new()).await?;
     let store = match records {
         Some(records) => cluster::bucket_to_compact(&runtime, records, url, store_ready).await,
         None => {

@@ -23,7 +23,6 @@ pub use cluster::{
 pub use compact::{SharedCompactor, compact};
 pub use serve::serve;
 
-use axum::Router;
 use skald_compactor::Compactor;
 use skald_config::{Config, TenantLimits};
 use skald_deletes::{BookNotifier, Deletes, NoOtherProcess};
@@ -32,7 +31,7 @@ use skald_ingester::{AfterFlush, Ingester, RecoveryError};
 use skald_model::DiskId;
 use skald_model::seam::{CpuPool, Seams};
 use skald_querier::Querier;
-use skald_runtime::{Metrics, chain};
+use skald_runtime::{Metrics, Routes, chain};
 use skald_store::tier::{Tier, TierMetrics, TierSettings};
 use skald_store::upload::{UploadMetrics, UploadSettings, Uploader, UploaderDependencies};
 use skald_store::{CacheSizes, Catalog, ObjectStore, StoreError};
@@ -110,7 +109,7 @@ impl Site {
     }
 
     /// Routes of the delete API.
-    pub(crate) fn delete_routes(&self, deletes: &Deletes, querier: &Querier) -> Router {
+    pub(crate) fn delete_routes(&self, deletes: &Deletes, querier: &Querier) -> Routes {
         let period = self.config.compactor.delete_request_cancel_period;
         let counter = delete_count::QueryCounter { querier: querier.clone(), clock: self.seams.clock.clone() };
         skald_deletes::routes(deletes.clone(), Arc::new(counter), self.limits.clone(), self.seams.clock.clone(), period)

@@ -1,21 +1,16 @@
 //! The ring of a standalone process, and the ring routes.
 
 use crate::ring_page::{html, json};
-use axum::Router;
 use axum::extract::Query;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::{get, post};
 use skald_config::BucketUrl;
 use skald_model::seam::Clock;
 use skald_model::{DiskId, Timestamp};
 use skald_ring::{Member, MemberState, Ring, View, tokens_for};
 use skald_rpc::http_status;
-use skald_runtime::Runtime;
+use skald_runtime::{Routes, Runtime, route};
 use std::sync::Arc;
-
-/// Route that serves the ring in its etcd format.
-pub(crate) const VIEW: &str = "/ring/view";
 
 pub(crate) fn one_member(disk: DiskId, runtime: &Runtime) -> View {
     let member = Member {
@@ -40,7 +35,7 @@ pub(crate) fn active(ring: &View) -> View {
 }
 
 /// `/ring`: HTML, or JSON if the `Accept` header asks for it.
-pub(crate) fn routes(view: impl Fn() -> Arc<View> + Clone + Send + Sync + 'static, clock: Arc<dyn Clock>) -> Router {
+pub(crate) fn routes(view: impl Fn() -> Arc<View> + Clone + Send + Sync + 'static, clock: Arc<dyn Clock>) -> Routes {
     let page = move |headers: HeaderMap| {
         let (ring, now) = (view(), clock.now());
         async move {
@@ -53,12 +48,12 @@ pub(crate) fn routes(view: impl Fn() -> Arc<View> + Clone + Send + Sync + 'stati
             page
         }
     };
-    Router::new().route("/ring", get(page.clone())).route("/distributor/ring", get(page))
+    Routes::new().on(&route::RING, page)
 }
 
 /// Ring routes for a cluster. `POST /ring?forget=<id>` forgets a permanently gone member, `?copies=<number>` sets the replication
 /// factor, and `?store=<url>` gives up the ring's store for another.
-pub(crate) fn shared_routes(ring: Ring, clock: Arc<dyn Clock>) -> Router {
+pub(crate) fn shared_routes(ring: Ring, clock: Arc<dyn Clock>) -> Routes {
     let (known, told) = (ring.clone(), ring.clone());
     let change = move |Query(change): Query<Change>| async move {
         let (changed, text) = match change {
@@ -79,7 +74,7 @@ pub(crate) fn shared_routes(ring: Ring, clock: Arc<dyn Clock>) -> Router {
     };
     // For processes that start while etcd is unreachable.
     let view = move || std::future::ready(axum::Json((*told.view()).clone()));
-    routes(move || known.view(), clock).route("/ring", post(change)).route(VIEW, get(view))
+    routes(move || known.view(), clock).on(&route::CHANGE_RING, change).on(&route::RING_VIEW, view)
 }
 
 #[derive(serde::Deserialize)]

@@ -1,7 +1,6 @@
 //! `skald serve`: every role in one process, wired leaf first.
 
 use crate::{Failure, Site, places, ring, storage, upload_all};
-use axum::Router;
 use parking_lot::RwLock;
 use skald_config::Config;
 use skald_model::seam::Disk;
@@ -40,8 +39,9 @@ pub async fn serve(runtime: Runtime) -> Result<ListenAddresses, Failure> {
     let uploader = site.uploader(&objects, &ingester);
     let ring = Arc::new(RwLock::new(Arc::new(ring::one_member(disk, &runtime))));
     let shown = ring.clone();
-    let routes = Router::new()
-        .merge(distributor.routes())
+    let routes = distributor
+        .routes()
+        .merge(distributor.grpc_routes())
         .merge(querier.routes())
         .merge(site.delete_routes(&objects.deletes, &querier))
         .merge(ruler.routes())
@@ -55,9 +55,7 @@ pub async fn serve(runtime: Runtime) -> Result<ListenAddresses, Failure> {
         stopping.0.stop().await;
         stopping.1.stopped();
     });
-    let mut grpc = tonic::service::Routes::default();
-    *grpc.axum_router_mut() = std::mem::take(grpc.axum_router_mut()).merge(distributor.grpc_routes());
-    let serving = gate.open(routes, grpc);
+    let serving = gate.open(routes);
     // Upgraded connections no longer belong to the server, so it would not wait for them.
     runtime.on_stop("live tails", async move { querier.stop_tails().await });
     ingester_ready.not_ready("replaying the write-ahead log");

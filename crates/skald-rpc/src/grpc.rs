@@ -12,7 +12,7 @@ mod rows;
 mod server;
 mod values;
 
-pub use channel::InvalidAddress;
+pub use channel::{Dialer, InvalidAddress};
 pub use client::{CallSettings, IngesterClient};
 pub use fragments::{FragmentClient, fragment_routes};
 pub use server::ingester_routes;

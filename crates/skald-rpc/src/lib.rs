@@ -17,7 +17,7 @@ mod view;
 pub use copies::{ChunkId, Copies, Replication, Tallies, Tally, WithheldChunk};
 pub use fragment::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun};
 pub use frame::Frame;
-pub use grpc::{CallSettings, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};
+pub use grpc::{CallSettings, Dialer, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};
 pub use ingester::{
     Coverage, Durability, FlushedObject, Ingester, Placement, PushBatch, PushError, ReadFailure, Refusal, SelectError, SelectRequest,
     Selected, SelectedRows,

@@ -2,14 +2,14 @@
 //!
 //! Routes ignore parameters that they do not know, as Loki's do. Ignoring this kind would do the very thing that the caller wanted to try.
 
-use crate::query_of;
+use crate::route::{self, Action, Route};
+use crate::{Routes, query_of};
 use axum::body::{Body, to_bytes};
-use axum::extract::{MatchedPath, Request};
-use axum::middleware::Next;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
-use http::request::Parts;
-use http::{Method, StatusCode};
+use http::StatusCode;
+use http::header::X_CONTENT_TYPE_OPTIONS;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
@@ -34,24 +34,9 @@ const NAMES: [&str; 18] = [
     "validateonly",
     "whatif",
 ];
-/// What follows the API's prefix in the routes that only read, also with POST. Any other route counts as one that changes something.
-const QUERIES: [&str; 12] = [
-    "detected_field",
-    "detected_fields",
-    "detected_labels",
-    "format_query",
-    "index",
-    "label",
-    "labels",
-    "patterns",
-    "query",
-    "query_range",
-    "series",
-    "tail",
-];
 const HAS_NONE: &str = "this route has none";
 /// Largest body of a route that takes nothing but parameters.
-const BODY_BYTES_MAX: usize = 2 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 2 << 20;
 
 /// Whether the value of a dry-run parameter says that none is wanted. Every other value, an empty one too, asks for one.
 pub fn is_off(value: &str) -> bool {
@@ -69,45 +54,31 @@ pub fn is_name(name: &str) -> bool {
     name.starts_with("dry") || name.contains("dryrun") || NAMES.contains(&&*name) || skald_config::nearest(&name, ["dryrun"]).is_some()
 }
 
-/// The layer.
-pub(crate) async fn refuse_unknown(request: Request, next: Next) -> Response {
-    let Some(route) = request.extensions().get::<MatchedPath>().cloned().filter(|route| changes(request.method(), route.as_str())) else {
-        return next.run(request).await;
-    };
+/// Checks the requests of those `routes` that change something.
+pub(crate) fn checked(routes: Routes) -> Routes {
+    routes.map(|route, handler| if route.changes() { handler.route_layer(from_fn_with_state(route, refuse_unknown)) } else { handler })
+}
+
+async fn refuse_unknown(State(route): State<&'static Route>, request: Request, next: Next) -> Response {
     let (head, body) = request.into_parts();
-    let has_dry_run = match route.as_str() {
-        "/loki/api/v1/delete" => matches!(head.method, Method::POST | Method::PUT),
-        "/loki/api/v1/rules/{namespace}" | "/api/prom/rules/{namespace}" => head.method == Method::POST,
-        _ => false,
-    };
+    let has_dry_run = [&route::CREATE_DELETE, &route::SET_GROUP].contains(&route);
     let in_url = form_urlencoded::parse(query_of(&head).unwrap_or_default().as_bytes());
     if let Some(name) = asking(in_url.filter(|(name, _)| !(has_dry_run && name == "dry_run"))) {
         return refuse(&name, has_dry_run);
     }
-    if takes_document(&head, route.as_str()) {
+    // Entries and rules may be large, and may contain any text.
+    if route.action == Action::Push || *route == route::SET_GROUP {
         return next.run(Request::from_parts(head, body)).await;
     }
-    let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else {
-        return (StatusCode::BAD_REQUEST, "nothing was changed: the body is incomplete, or larger than 2MB\n").into_response();
-    };
+    let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else { return refuse_body() };
     match asking_in_body(&body) {
         Some(name) => refuse(&name, has_dry_run),
         None => next.run(Request::from_parts(head, Body::from(body))).await,
     }
 }
 
-fn changes(method: &Method, route: &str) -> bool {
-    if method.is_safe() {
-        return route == "/flush";
-    }
-    let below = route.strip_prefix("/loki/api/v1/").or_else(|| route.strip_prefix("/api/prom/"));
-    !below.and_then(|below| below.split('/').next()).is_some_and(|first| QUERIES.contains(&first))
-}
-
-/// Whether the body has entries or rules, which may be large and may contain any text.
-fn takes_document(head: &Parts, route: &str) -> bool {
-    let is_grpc = head.headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
-    is_grpc || route.ends_with("/push") || route.starts_with("/otlp/") || (route.contains("/rules") && head.method == Method::POST)
+pub(crate) fn refuse_body() -> Response {
+    (StatusCode::BAD_REQUEST, "nothing was changed: the body is incomplete, or larger than 2MB\n").into_response()
 }
 
 /// The first of these parameters that asks for a dry run.
@@ -166,17 +137,16 @@ fn refuse(name: &str, has_dry_run: bool) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use axum::Router;
-    use axum::routing::any;
     use tower::ServiceExt;
 
     /// Whether the handler ran, and got the whole body.
     async fn passes(call: &str, body: &'static str) -> bool {
         let (method, url) = call.split_once(' ').expect("a method and a URL");
-        let route = url.split('?').next().expect("a path").replace("/shop", "/{namespace}");
-        let router = Router::new().route(&route, any(async |body: String| body)).layer(axum::middleware::from_fn(refuse_unknown));
+        let router =
+            checked(route::TABLE.iter().fold(Routes::new(), |routes, route| routes.on(route, async |body: String| body))).into_router();
         let request = Request::builder().method(method).uri(url).body(Body::from(body)).expect("it is a request");
         let answer = router.oneshot(request).await.expect("routers do not fail");
+        assert!([StatusCode::OK, StatusCode::BAD_REQUEST].contains(&answer.status()), "{call} is no route");
         answer.status() == StatusCode::OK && to_bytes(answer.into_body(), usize::MAX).await.expect("it is in memory") == body
     }
 
@@ -201,7 +171,6 @@ mod tests {
             ("POST /loki/api/v1/holds", "how=DryRun"),
             ("POST /loki/api/v1/rules/shop?dryRun=true", ""),
             ("DELETE /loki/api/v1/rules/shop?dry_run=true", ""),
-            ("PATCH /a/route/of/tomorrow?dry=1", ""),
         ] {
             assert!(!passes(call, body).await, "{call} {body}");
         }

@@ -61,6 +61,15 @@ pub enum ServeError {
     /// Certificates cannot be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The access file or the key file is wrong.
+    #[error(transparent)]
+    Access(#[from] skald_config::ConfigError),
+    #[error("access.audit_file '{}' cannot be written", path.display())]
+    AuditFile {
+        path: std::path::PathBuf,
+        #[source]
+        source: io::Error,
+    },
 }
 
 impl ServeError {
@@ -68,6 +77,7 @@ impl ServeError {
         match self {
             Self::Listen { .. } => ErrorKind::Unavailable,
             Self::Tls(error) => error.kind(),
+            Self::Access(_) | Self::AuditFile { .. } => ErrorKind::InvalidInput,
         }
     }
 }

@@ -1,7 +1,7 @@
-use crate::{Metrics, dry_run};
+use crate::Metrics;
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -19,7 +19,7 @@ const BUCKETS: [f64; 13] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1
 
 /// Records request counts and the time until response headers, and turns panics into status 500. A cheap handle.
 #[derive(Clone)]
-pub struct RequestMetrics {
+pub(crate) struct RequestMetrics {
     durations: Family<RequestLabels, Histogram, fn() -> Histogram>,
     inflight: Family<RouteLabels, Gauge>,
     panics: Counter,
@@ -57,7 +57,7 @@ impl RequestMetrics {
         of_requests
     }
 
-    /// Wraps every route of `router`, including the fallback. Requests for a dry run that a route does not have are refused here.
+    /// Wraps every route of `router`, including the fallback.
     pub fn wrap(&self, router: Router) -> Router {
         let panics = self.panics.clone();
         let on_panic = move |_: Box<dyn Any + Send>| {
@@ -65,7 +65,6 @@ impl RequestMetrics {
             tracing::error!("request ended in a panic");
             (StatusCode::INTERNAL_SERVER_ERROR, "internal error\n").into_response()
         };
-        let router = router.layer(from_fn(dry_run::refuse_unknown));
         router.layer(CatchPanicLayer::custom(on_panic)).layer(from_fn_with_state(self.clone(), measure))
     }
 }

@@ -1,10 +1,10 @@
 mod gate;
-mod members;
+mod secrets;
 
 pub use gate::Gate;
+pub use secrets::MemberCalls;
 
-use crate::{Common, CrossbeamPool, Metrics, Readiness, ServeError, Tls};
-use axum::Router;
+use crate::{Common, CrossbeamPool, Metrics, Readiness, Routes, ServeError};
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -19,7 +19,7 @@ use skald_config::{Config, ConfigError, Overrides};
 use skald_model::seam::{CpuPool, Seams};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::watch;
 use tonic_health::ServingStatus;
 use tonic_health::pb::health_server::HealthServer;
@@ -36,8 +36,7 @@ struct Inner {
     stops: Mutex<Vec<(&'static str, BoxFuture<'static, ()>)>>,
     end: watch::Sender<Option<&'static str>>,
     stopping: watch::Sender<bool>,
-    /// Loaded on first use.
-    grpc_tls: OnceLock<Option<Arc<Tls>>>,
+    secrets: secrets::Secrets,
 }
 
 /// Where a process listens.
@@ -52,7 +51,7 @@ impl Runtime {
     pub fn new(common: Common, seams: Seams) -> Self {
         let config = Arc::new(common.loaded.config.clone());
         let (end, stopping) = (watch::channel(None).0, watch::channel(false).0);
-        Runtime(Arc::new(Inner { common, config, seams, stops: Mutex::default(), end, stopping, grpc_tls: OnceLock::new() }))
+        Runtime(Arc::new(Inner { common, config, seams, stops: Mutex::default(), end, stopping, secrets: Default::default() }))
     }
 
     pub fn config(&self) -> &Arc<Config> {
@@ -114,16 +113,12 @@ impl Runtime {
         }
     }
 
-    /// Serves `http` and the common routes on the HTTP port. Serves `grpc` and the standard health service, which follows readiness, on the
-    /// gRPC port.
-    ///
-    /// Returns without waiting for readiness. Both servers stop, via [`Runtime::on_stop`], before anything registered earlier, and within
-    /// half of `server.graceful_shutdown_timeout`.
+    /// [`Runtime::listen`], and [`Gate::open`] at once.
     ///
     /// # Errors
-    /// When a `server.grpc_tls` file is invalid, or a port cannot be bound, in which case neither stays open.
-    pub async fn serve(&self, http: Router, grpc: tonic::service::Routes) -> Result<ListenAddresses, ServeError> {
-        Ok(self.listen().await?.open(http, grpc))
+    /// As [`Runtime::listen`].
+    pub async fn serve(&self, routes: Routes) -> Result<ListenAddresses, ServeError> {
+        Ok(self.listen().await?.open(routes))
     }
 
     /// The health service, whose answer for the whole process follows readiness.

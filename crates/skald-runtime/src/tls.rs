@@ -8,12 +8,8 @@ pub use material::TlsError;
 
 use crate::chain;
 use async_trait::async_trait;
-use axum::Router;
-use axum::extract::Request;
-use axum::middleware::{Next, from_fn};
-use axum::response::Response;
 use connection::TlsConnection;
-use material::Material;
+use material::{Material, Protocol};
 use parking_lot::RwLock;
 use rustls::pki_types::ServerName;
 use skald_config::{Config, TlsConfig};
@@ -23,7 +19,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use tonic::Status;
 use tracing::{info, warn};
 
 /// How often the files are reloaded.
@@ -33,6 +28,9 @@ const RELOAD_PERIOD: Duration = Duration::from_secs(60);
 pub struct Tls {
     section: &'static str,
     files: TlsConfig,
+    protocol: Protocol,
+    /// The name that a server's certificate must have, instead of the host that is called.
+    server_name: Option<ServerName<'static>>,
     disk: Arc<dyn Disk>,
     current: RwLock<LoadedTls>,
 }
@@ -45,20 +43,19 @@ struct LoadedTls {
 }
 
 impl LoadedTls {
-    fn new(material: Material) -> Result<Self, TlsError> {
-        let (client, server) = (Arc::new(material.client()?), Arc::new(material.server()?));
+    fn new(material: Material, protocol: Protocol) -> Result<Self, TlsError> {
+        let (client, server) = (Arc::new(material.client(protocol)?), Arc::new(material.server(protocol)?));
         Ok(LoadedTls { material: Arc::new(material), client, server })
     }
 }
 
 impl Tls {
-    /// Reads the files that `section` names. Blocks on the disk.
+    /// Reads the files that `section` names, for gRPC. Blocks on the disk.
     ///
     /// # Errors
     /// Which key and file is wrong, and why.
     pub fn load(section: &'static str, files: &TlsConfig, disk: Arc<dyn Disk>) -> Result<Arc<Self>, TlsError> {
-        let current = RwLock::new(LoadedTls::new(Material::read(section, files, &*disk)?)?);
-        Ok(Arc::new(Tls { section, files: files.clone(), disk, current }))
+        Tls::read(section, files.clone(), Protocol::Grpc, disk).map(Arc::new)
     }
 
     /// Reads the files of `server.grpc_tls`, if it has any. Blocks on the disk.
@@ -66,16 +63,39 @@ impl Tls {
     /// # Errors
     /// See [`Tls::load`].
     pub fn of_grpc_port(config: &Config, disk: Arc<dyn Disk>) -> Result<Option<Arc<Self>>, TlsError> {
-        const SECTION: &str = "server.grpc_tls";
-        let files = &config.server.grpc_tls;
+        Ok(Tls::of_port("server.grpc_tls", config.server.grpc_tls.clone(), Protocol::Grpc, disk)?.map(Arc::new))
+    }
+
+    /// Reads the files of `server.http_tls`, if it has any. Blocks on the disk.
+    ///
+    /// # Errors
+    /// See [`Tls::load`].
+    pub fn of_http_port(config: &Config, disk: Arc<dyn Disk>) -> Result<Option<Arc<Self>>, TlsError> {
+        let settings = &config.server.http_tls;
+        let wrong_name = |name: &str| TlsError {
+            key: "server.http_tls.server_name".to_owned(),
+            file: name.into(),
+            why: "is not the name of a host".to_owned(),
+        };
+        let server_name = settings.server_name.as_deref().map(|name| ServerName::try_from(name.to_owned()).map_err(|_| wrong_name(name)));
+        let server_name = server_name.transpose()?;
+        Ok(Tls::of_port("server.http_tls", settings.files(), Protocol::Http, disk)?.map(|tls| Arc::new(Tls { server_name, ..tls })))
+    }
+
+    fn of_port(section: &'static str, files: TlsConfig, protocol: Protocol, disk: Arc<dyn Disk>) -> Result<Option<Self>, TlsError> {
         match (&files.cert_file, &files.ca_file) {
-            (Some(_), _) => Tls::load(SECTION, files, disk).map(Some),
+            (Some(_), _) => Tls::read(section, files, protocol, disk).map(Some),
             (None, Some(file)) => {
-                let why = "is of no use without cert_file: gRPC would not be encrypted".to_owned();
-                Err(TlsError { key: format!("{SECTION}.ca_file"), file: file.clone(), why })
+                let why = format!("is of no use without cert_file: {} would not be encrypted", protocol.name());
+                Err(TlsError { key: format!("{section}.ca_file"), file: file.clone(), why })
             }
             (None, None) => Ok(None),
         }
+    }
+
+    fn read(section: &'static str, files: TlsConfig, protocol: Protocol, disk: Arc<dyn Disk>) -> Result<Self, TlsError> {
+        let current = RwLock::new(LoadedTls::new(Material::read(section, &files, &*disk)?, protocol)?);
+        Ok(Tls { section, files, protocol, server_name: None, disk, current })
     }
 
     /// Reloads the files periodically until `self` is dropped. Open connections are not affected.
@@ -104,7 +124,7 @@ impl Tls {
         let material = Material::read(self.section, &self.files, &*self.disk)?;
         let has_changed = *self.current.read().material != material;
         if has_changed {
-            *self.current.write() = LoadedTls::new(material)?;
+            *self.current.write() = LoadedTls::new(material, self.protocol)?;
         }
         Ok(has_changed)
     }
@@ -133,18 +153,15 @@ impl Network for TlsNetwork {
         self.network.listen(address).await
     }
 
+    async fn resolve(&self, address: &str) -> io::Result<Vec<String>> {
+        self.network.resolve(address).await
+    }
+
     async fn connect(&self, address: &str) -> io::Result<Box<dyn Connection>> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
-        let name = ServerName::try_from(host.to_owned()).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+        let name = self.tls.server_name.clone().map_or_else(|| ServerName::try_from(host.to_owned()), Ok);
+        let name = name.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let connector = TlsConnector::from(Arc::clone(&self.tls.current.read().client));
         Ok(Box::new(connector.connect(name, self.network.connect(address).await?).await?))
     }
-}
-
-/// Restricts `routes` to clients that presented a trusted certificate.
-pub(crate) fn demand_certificate(routes: Router) -> Router {
-    routes.layer(from_fn(async |request: Request, next: Next| -> Response {
-        let has_shown = request.extensions().get::<ClientCertificate>().is_some_and(ClientCertificate::is_shown);
-        if has_shown { next.run(request).await } else { Status::unauthenticated("this call needs a client certificate").into_http() }
-    }))
 }

@@ -5,10 +5,10 @@
 
 mod export;
 
+use crate::Routes;
 use crate::logging::AnyLayer;
 use crate::middleware::method_label;
 use crate::{Metrics, StdDisk, chain, host_name};
-use axum::Router;
 use axum::extract::{MatchedPath, Request};
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
@@ -119,8 +119,8 @@ fn resource(config: &Config, service: &'static str) -> Resource {
 }
 
 /// Traces requests to `router`: those that the caller traces, and a sample of the rest.
-pub(crate) fn traced(router: Router) -> Router {
-    router.layer(from_fn(trace))
+pub(crate) fn traced(routes: Routes) -> Routes {
+    routes.layer(from_fn(trace))
 }
 
 async fn trace(request: Request, next: Next) -> Response {

@@ -41,6 +41,7 @@ mod series_key;
 mod series_table;
 mod stencil;
 mod steps;
+mod stream_policy;
 mod stream_test;
 mod text_parser;
 mod thinning;
@@ -72,6 +73,7 @@ pub use row::{Category, RowLabels};
 pub use sample::format_sample;
 pub use selector::{Selector, Selectors};
 pub use steps::Steps;
+pub use stream_policy::StreamPolicy;
 pub use thinning::{Thinner, Thinning, TimeCollector};
 pub use vector::{MetricResult, Sample, Series};
 

@@ -56,6 +56,20 @@ impl Selector {
         Selector { matchers, regexes }
     }
 
+    /// The matchers of both.
+    pub fn and(&self, other: &Selector) -> Self {
+        Selector { matchers: [&self.matchers[..], &other.matchers].concat(), regexes: [&self.regexes[..], &other.regexes].concat() }
+    }
+
+    /// A copy with sorted matchers, each once.
+    pub(super) fn sorted(&self) -> Self {
+        let mut pairs: Vec<_> = self.matchers.iter().zip(&self.regexes).collect();
+        pairs.sort_by_key(|&(matcher, _)| (&matcher.name, matcher.op.name(), &matcher.value));
+        pairs.dedup_by_key(|&mut (matcher, _)| matcher);
+        let (matchers, regexes) = pairs.into_iter().map(|(matcher, regex)| (matcher.clone(), regex.clone())).unzip();
+        Selector { matchers, regexes }
+    }
+
     /// Whether all matchers hold; a missing label counts as the empty text.
     pub fn matches(&self, labels: &Labels) -> bool {
         (0..self.matchers.len()).all(|i| self.matcher_matches(i, labels.get(&self.matchers[i].name).unwrap_or_default()))

@@ -16,7 +16,7 @@ pub async fn distribute(runtime: Runtime, records: Arc<dyn Records>) -> Result<(
     // Registered before the listeners, so that it ends after the last push.
     runtime.on_stop("witness", super::witness(&joined.ring, &joined.numbers).end());
     let gate = runtime.listen().await?;
-    joined.learn_from_peers(&runtime);
+    joined.learn_from_peers(&runtime)?;
     let whole = runtime.tenant_limits()?;
     let replicas = joined.replicas(&runtime, whole.clone())?;
     let nobody = skald_model::DiskId(0);
@@ -25,10 +25,8 @@ pub async fn distribute(runtime: Runtime, records: Arc<dyn Records>) -> Result<(
     let distributor = site.distributor(Arc::new(replicas), runtime.push_pool()?);
     let alive = joined.ring.announce_distributor(&instance_id(&runtime)?, &instance_address(&runtime, gate.serving().http)?);
     runtime.on_stop("place among the distributors", alive.end());
-    let http = distributor.routes().merge(ring::shared_routes(joined.ring.clone(), site.seams.clock.clone()));
-    let mut grpc = tonic::service::Routes::default();
-    *grpc.axum_router_mut() = std::mem::take(grpc.axum_router_mut()).merge(distributor.grpc_routes());
-    gate.open(http, grpc);
+    let ring_routes = ring::shared_routes(joined.ring.clone(), site.seams.clock.clone());
+    gate.open(distributor.routes().merge(distributor.grpc_routes()).merge(ring_routes));
     super::ready_with_the_ring(&runtime, &joined.ring, ready, |view| view.owners(0).len() >= view.quorum());
     Ok(())
 }

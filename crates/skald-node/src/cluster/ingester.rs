@@ -1,12 +1,10 @@
 use super::bucket::{self, BucketUse};
 use super::{Joined, MemberIngester, PUSH_BYTES_MAX, bucket_of, instance_address, instance_id};
 use crate::{Failure, Site, places, ring, upload_all};
-use axum::Router;
-use axum::http::StatusCode;
-use axum::routing::get;
+use axum::http::{Method, StatusCode};
 use skald_ring::{MemberStanding, Records, Registration, Ring};
 use skald_rpc::ingester_routes;
-use skald_runtime::{ComponentStatus, Runtime};
+use skald_runtime::{ComponentStatus, Routes, Runtime, route};
 use skald_store::DataDir;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -44,15 +42,14 @@ pub async fn ingest(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), F
     let (member, found) = MemberIngester::open(site, &joined.ring, registration, move |why| process.stop(why), on_full_disk).await?;
     // Stop hooks run in reverse order of registration.
     member.stops().into_iter().rev().for_each(|(name, stop)| runtime.on_stop(name, stop));
-    let http = Router::new()
+    let calls =
+        ingester_routes(member.calls(), joined.numbers.clone(), PUSH_BYTES_MAX, member.ingester().clone().end_tails(runtime.stopping()));
+    let routes = Routes::new()
+        .service(&route::INGESTER_CALLS, calls)
         .merge(member.ingester().routes(upload_all(Some(member.uploader().clone()))))
         .merge(prepare_shutdown(member.clone()))
         .merge(ring::shared_routes(joined.ring.clone(), runtime.seams().clock.clone()));
-    let mut grpc = tonic::service::Routes::default();
-    let calls =
-        ingester_routes(member.calls(), joined.numbers.clone(), PUSH_BYTES_MAX, member.ingester().clone().end_tails(runtime.stopping()));
-    *grpc.axum_router_mut() = std::mem::take(grpc.axum_router_mut()).merge(runtime.members_only(calls));
-    gate.open(http, grpc);
+    gate.open(routes);
 
     let spawner = &runtime.seams().spawner;
     member.recover(found, &joined.numbers).await?;
@@ -103,16 +100,12 @@ async fn warn_of_other_copies(ring: Ring, configured: usize) {
 }
 
 /// `/ingester/prepare_shutdown`: after a POST, the ingester leaves the ring at its next shutdown. DELETE cancels that.
-fn prepare_shutdown(member: MemberIngester) -> Router {
-    let (read, set, unset) = (member.clone(), member.clone(), member);
-    let routes = get(move || async move { if read.is_leaving() { "set\n" } else { "unset\n" } });
-    let routes = routes.post(move || async move {
-        set.set_leaving(true);
+fn prepare_shutdown(member: MemberIngester) -> Routes {
+    let asked = member.clone();
+    let is_leaving = move || async move { if asked.is_leaving() { "set\n" } else { "unset\n" } };
+    let set_leaving = move |method: Method| async move {
+        member.set_leaving(method == Method::POST);
         StatusCode::NO_CONTENT
-    });
-    let routes = routes.delete(move || async move {
-        unset.set_leaving(false);
-        StatusCode::NO_CONTENT
-    });
-    Router::new().route("/ingester/prepare_shutdown", routes)
+    };
+    Routes::new().on(&route::IS_LEAVING, is_leaving).on(&route::SET_LEAVING, set_leaving)
 }

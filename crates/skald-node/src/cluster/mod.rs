@@ -4,6 +4,7 @@
 
 mod bucket;
 mod distributor;
+mod http_client;
 mod ingester;
 mod member;
 mod passing;
@@ -24,8 +25,8 @@ use skald_config::{BucketUrl, TenantLimits};
 use skald_model::seam::Spawner;
 use skald_replicas::{DividedLimits, Division, Replicas};
 use skald_ring::{Announcement, Records, Ring, View};
-use skald_rpc::{CallSettings, Ingester, IngesterClient, ViewNumbers};
-use skald_runtime::{ComponentStatus, Runtime, host_name};
+use skald_rpc::{CallSettings, Dialer, Ingester, IngesterClient, ViewNumbers};
+use skald_runtime::{ComponentStatus, MemberCalls, Runtime, host_name};
 use skald_store::ObjectStore;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -53,19 +54,19 @@ impl Joined {
     }
 
     /// Fetches the ring from peers while etcd is unreachable, for a process that may have no saved view.
-    fn learn_from_peers(&self, runtime: &Runtime) {
-        let (ring, seams, peers) = (self.ring.clone(), runtime.seams().clone(), runtime.config().ring.peers.clone());
-        let spawner = seams.spawner.clone();
-        spawner.spawn("ring of peers", Box::pin(peers::learn_ring(ring, seams, peers)));
+    fn learn_from_peers(&self, runtime: &Runtime) -> Result<(), Failure> {
+        let learn = peers::learn_ring(self.ring.clone(), runtime.http_calls()?, runtime.config().ring.peers.clone());
+        runtime.seams().spawner.spawn("ring of peers", Box::pin(learn));
+        Ok(())
     }
 
     /// All ingesters as one. `limits` are the undivided tenant limits.
     fn replicas(&self, runtime: &Runtime, limits: Arc<dyn TenantLimits>) -> Result<Replicas, Failure> {
-        let seams = runtime.member_seams()?;
+        let (seams, dialer) = (runtime.seams().clone(), dialer(runtime)?);
         let compress = !runtime.config().ring.instance_availability_zone.is_empty();
         let settings = CallSettings { timeout: CALL_TIMEOUT, push_bytes_max: PUSH_BYTES_MAX, compress };
-        let (numbers, to) = (self.numbers.clone(), seams.clone());
-        let connect = move |address: &str| match IngesterClient::connect_lazy(address, &to, numbers.clone(), settings) {
+        let numbers = self.numbers.clone();
+        let connect = move |address: &str| match IngesterClient::connect_lazy(address, dialer.clone(), numbers.clone(), settings) {
             Ok(client) => Ok(Arc::new(client) as Arc<dyn Ingester>),
             Err(wrong) => Err(wrong.to_string()),
         };
@@ -90,6 +91,12 @@ impl Joined {
         };
         Arc::new(DividedLimits::new(whole, divide))
     }
+}
+
+/// For gRPC calls to the other processes.
+fn dialer(runtime: &Runtime) -> Result<Dialer, Failure> {
+    let MemberCalls { seams, sign } = runtime.grpc_calls()?;
+    Ok(Dialer { seams, sign })
 }
 
 /// Creates the view numbers sent with every call, and keeps the known number in sync with the ring.

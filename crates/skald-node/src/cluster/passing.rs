@@ -1,20 +1,21 @@
 //! A querier proxies pushes to a distributor and rule requests to a ruler, so that agents and Grafana can use one URL.
+//!
+//! The request keeps its credential, and the other process checks it again.
 
-use super::peers::connect;
-use axum::Router;
+use super::http_client::{Connections, Unanswered};
 use axum::body::Body;
-use axum::extract::Request;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{any, get, post};
 use futures::future::join_all;
-use http::header::{CONNECTION, HOST, RETRY_AFTER};
-use http::{HeaderValue, StatusCode};
+use http::header::{CONNECTION, HOST, ORIGIN, RETRY_AFTER};
+use http::{HeaderValue, StatusCode, Uri, Version};
 use http_body_util::{BodyExt, Limited};
 use serde_json::{Value, json};
 use skald_model::seam::{Seams, within};
 use skald_ring::Ring;
 use skald_rpc::put_trace;
-use std::pin::pin;
+use skald_runtime::{Routes, route};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Size limit for one ruler's rule list.
@@ -22,80 +23,90 @@ const LIST_BYTES_MAX: usize = 64 << 20;
 /// How often a request that waits checks whether its process is still in the ring.
 const LIVENESS_PERIOD: Duration = Duration::from_secs(3);
 
-/// Routes of distributors and rulers.
-pub(super) fn routes(ring: Ring, seams: Seams) -> Router {
-    let (of_push, of_rules, of_lists) = ((ring.clone(), seams.clone()), (ring.clone(), seams.clone()), (ring, seams));
-    let push = move |request: Request| {
-        let (ring, seams) = of_push.clone();
-        async move { pass_on("distributor", || ring.distributor_addresses(), &seams, request).await.unwrap_or_else(|why| unavailable(&why)) }
-    };
-    let rules = move |request: Request| {
-        let (ring, seams) = of_rules.clone();
-        async move {
-            if ring.ruler_addresses().is_empty() {
-                // Grafana takes this exact wording to mean that rules cannot be edited here.
-                return (StatusCode::NOT_FOUND, "page not found: no ruler is running\n").into_response();
-            }
-            pass_on("ruler", || ring.ruler_addresses(), &seams, request).await.unwrap_or_else(|why| unavailable(&why))
-        }
-    };
-    let lists = move |request: Request| {
-        let (ring, seams) = of_lists.clone();
-        async move { list_all(&ring, &seams, request).await }
-    };
-    let mut routes = Router::new().route("/prometheus/api/v1/rules", get(lists.clone())).route("/prometheus/api/v1/alerts", get(lists));
-    for path in ["/loki/api/v1/push", "/api/prom/push", "/otlp/v1/logs"] {
-        routes = routes.route(path, post(push.clone()));
-    }
-    for prefix in ["/loki/api/v1/rules", "/api/prom/rules"] {
-        routes = routes.route(prefix, any(rules.clone())).route(&format!("{prefix}/{{*below}}"), any(rules.clone()));
-    }
-    routes
+#[derive(Clone)]
+struct Proxy {
+    ring: Ring,
+    seams: Seams,
+    connections: Connections,
 }
 
-/// Sends `request` to one of the `live` addresses, and waits for as long as that one stays live.
-async fn pass_on(what: &str, live: impl Fn() -> Vec<String>, seams: &Seams, mut request: Request) -> Result<Response, String> {
-    let mut others = live();
-    if !others.is_empty() {
-        let first = seams.random.next_u64() % others.len() as u64;
-        others.rotate_left(first as usize);
+/// Routes of distributors and rulers. `seams` are those for calls to their HTTP ports.
+pub(super) fn routes(ring: Ring, seams: Seams) -> Routes {
+    let routes =
+        Routes::new().on(&route::PUSH, push).on(&route::OTLP_PUSH, push).on(&route::RULE_STATES, list_all).on(&route::ALERTS, list_all);
+    [&route::LIST_RULES, &route::LIST_NAMESPACE, &route::SET_GROUP, &route::DELETE_NAMESPACE, &route::GET_GROUP, &route::DELETE_GROUP]
+        .into_iter()
+        .fold(routes, |routes, route| routes.on(route, rules))
+        .with_state(Proxy { ring, connections: Connections::new(seams.clone()), seams })
+}
+
+async fn push(State(proxy): State<Proxy>, request: Request) -> Response {
+    proxy.pass_on("distributor", || proxy.ring.distributor_addresses(), request).await.unwrap_or_else(|why| unavailable(&why))
+}
+
+async fn rules(State(proxy): State<Proxy>, request: Request) -> Response {
+    if proxy.ring.ruler_addresses().is_empty() {
+        // Grafana takes this exact wording to mean that rules cannot be edited here.
+        return (StatusCode::NOT_FOUND, "page not found: no ruler is running\n").into_response();
     }
-    let mut why = format!("no {what} is known yet");
-    for address in others {
-        let mut connection = match connect(&address, seams).await {
-            Ok(connection) => connection,
-            Err(error) => {
-                why = format!("{what} {address}: {error}");
-                continue;
-            }
-        };
-        let headers = request.headers_mut();
-        headers.remove(CONNECTION);
-        headers.insert(HOST, HeaderValue::from_str(&address).map_err(|error| error.to_string())?);
-        put_trace(headers);
-        // We cannot fail over once part of the body has been sent.
-        let mut answer = pin!(connection.send_request(request));
-        loop {
-            match within(&*seams.clock, LIVENESS_PERIOD, &mut answer).await {
-                Some(answer) => return Ok(answer.map_err(|error| format!("{what} {address}: {error}"))?.map(Body::new)),
-                None if live().contains(&address) => {}
-                None => return Err(format!("{what} {address} does not answer and has left the ring")),
-            }
+    proxy.pass_on("ruler", || proxy.ring.ruler_addresses(), request).await.unwrap_or_else(|why| unavailable(&why))
+}
+
+impl Proxy {
+    /// Sends `request` to one of the `live` addresses, and waits for as long as that one stays live.
+    async fn pass_on(&self, what: &str, live: impl Fn() -> Vec<String>, request: Request) -> Result<Response, String> {
+        let mut others = live();
+        if !others.is_empty() {
+            let first = self.seams.random.next_u64() % others.len() as u64;
+            others.rotate_left(first as usize);
         }
+        let (mut request, mut why) = (forwarded(request), format!("no {what} is known yet"));
+        for address in others {
+            request.headers_mut().insert(HOST, HeaderValue::from_str(&address).map_err(|error| error.to_string())?);
+            let mut answer = Box::pin(self.connections.send(&address, request));
+            let Unanswered { error, unsent } = loop {
+                match within(&*self.seams.clock, LIVENESS_PERIOD, &mut answer).await {
+                    Some(Ok(answer)) => return Ok(answer.map(Body::new)),
+                    Some(Err(unanswered)) => break unanswered,
+                    None if live().contains(&address) => {}
+                    None => return Err(format!("{what} {address} does not answer and has left the ring")),
+                }
+            };
+            why = format!("{what} {address}: {error}");
+            // We cannot fail over once part of the body has been sent.
+            let Some(unsent) = unsent else { break };
+            request = *unsent;
+        }
+        Err(why)
     }
-    Err(why)
+}
+
+/// The request as the next process should see it.
+fn forwarded(request: Request) -> Request {
+    let (mut head, body) = request.into_parts();
+    head.version = Version::HTTP_11;
+    head.uri = head.uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+    head.headers.remove(CONNECTION);
+    // These were checked against our own host.
+    head.headers.remove(ORIGIN);
+    head.headers.remove("sec-fetch-site");
+    if let Some(client) = head.extensions.get::<ConnectInfo<SocketAddr>>() {
+        head.headers.append("x-forwarded-for", HeaderValue::try_from(client.ip().to_canonical().to_string()).expect("an IP address"));
+    }
+    put_trace(&mut head.headers);
+    Request::from_parts(head, body)
 }
 
 /// Merges the rules or alerts of all rulers into one list.
-async fn list_all(ring: &Ring, seams: &Seams, request: Request) -> Response {
-    let (parts, _) = request.into_parts();
-    let name = if parts.uri.path().ends_with("/alerts") { "alerts" } else { "groups" };
+async fn list_all(State(proxy): State<Proxy>, request: Request) -> Response {
+    let ((parts, _), proxy, ring) = (request.into_parts(), &proxy, &proxy.ring);
+    let name = if route::ALERTS.paths.contains(&parts.uri.path()) { "alerts" } else { "groups" };
     let ask = |address: String| {
-        let mut request = Request::new(Body::empty());
-        (*request.uri_mut(), *request.headers_mut()) = (parts.uri.clone(), parts.headers.clone());
+        let mut request = Request::from_parts(parts.clone(), Body::empty());
+        *request.method_mut() = http::Method::GET;
         async move {
             let live = || ring.ruler_addresses().into_iter().filter(|other| *other == address).collect();
-            let answer = pass_on("ruler", live, seams, request).await?;
+            let answer = proxy.pass_on("ruler", live, request).await?;
             let (status, body) = (answer.status(), Limited::new(answer.into_body(), LIST_BYTES_MAX).collect().await);
             Ok::<_, String>((status, body.map_err(|error| error.to_string())?.to_bytes()))
         }

@@ -1,23 +1,19 @@
-//! Other processes of the cluster, reached by their HTTP ports.
+//! Fetches the ring from other processes of the cluster while etcd is away.
 
+use super::http_client::connect;
 use crate::Failure;
-use crate::ring::VIEW;
 use axum::body::Body;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use http::header::HOST;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Limited};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
 use skald_model::seam::{Seams, within};
 use skald_ring::{Ring, View};
-use std::io;
+use skald_runtime::{MemberCalls, route};
 use std::time::Duration;
 use tracing::{debug, info};
 
-/// Connect timeout before trying the next peer.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for etcd at startup before asking peers, and the pause between rounds.
 const PAUSE: Duration = Duration::from_secs(2);
 /// Addresses of one name that are asked at a time.
@@ -25,26 +21,15 @@ const ASKED_MAX: usize = 32;
 /// Enough for a ring with thousands of members.
 const VIEW_BYTES_MAX: usize = 64 << 20;
 
-pub(super) async fn connect(address: &str, seams: &Seams) -> io::Result<SendRequest<Body>> {
-    let connect = async {
-        let connection = seams.network.connect(address).await?;
-        let (sender, connection) = handshake(TokioIo::new(connection)).await.map_err(io::Error::other)?;
-        // Connection errors surface through the request.
-        seams.spawner.spawn("call of a peer", Box::pin(async move { drop(connection.await) }));
-        Ok(sender)
-    };
-    within(&*seams.clock, CONNECT_TIMEOUT, connect).await.ok_or_else(|| io::Error::new(io::ErrorKind::TimedOut, "no connection in time"))?
-}
-
 /// Fetches the ring from one of `peers`, unless etcd responds first. All addresses of a name are asked at once: some may be dead, know no
 /// ring either, or be this process.
-pub(super) async fn learn_ring(ring: Ring, seams: Seams, peers: Vec<String>) {
+pub(super) async fn learn_ring(ring: Ring, calls: MemberCalls, peers: Vec<String>) {
     while !peers.is_empty() {
-        seams.clock.sleep(PAUSE).await;
+        calls.seams.clock.sleep(PAUSE).await;
         if ring.view().number > 0 {
             return;
         }
-        let views = join_all(peers.iter().map(|peer| views_behind(peer, &seams))).await;
+        let views = join_all(peers.iter().map(|peer| views_behind(peer, &calls))).await;
         let newest = views.into_iter().flatten().max_by_key(|(_, view)| view.number);
         if let Some((peer, view)) = newest.filter(|(_, view)| view.number > 0 && ring.view().number == 0) {
             info!(number = view.number, peer, "etcd does not answer, taking the ring from another process");
@@ -54,11 +39,12 @@ pub(super) async fn learn_ring(ring: Ring, seams: Seams, peers: Vec<String>) {
 }
 
 /// The views of the processes that `peer` stands for, with their addresses.
-async fn views_behind(peer: &str, seams: &Seams) -> Vec<(String, View)> {
+async fn views_behind(peer: &str, calls: &MemberCalls) -> Vec<(String, View)> {
+    let seams = &calls.seams;
     let resolve = async { Ok(seams.network.resolve(peer).await?) };
     let addresses = in_time(peer, resolve, seams).await.unwrap_or_default();
     let ask = |address: String| async move {
-        let view = in_time(&address, view_of(&address, seams), seams).await?;
+        let view = in_time(&address, view_of(&address, calls), seams).await?;
         Some((address, view))
     };
     stream::iter(addresses).map(ask).buffer_unordered(ASKED_MAX).filter_map(std::future::ready).collect().await
@@ -69,9 +55,10 @@ async fn in_time<T>(peer: &str, work: impl Future<Output = Result<T, Failure>>, 
     done.inspect_err(|error| debug!(peer, error, "cannot be asked for the ring")).ok()
 }
 
-async fn view_of(peer: &str, seams: &Seams) -> Result<View, Failure> {
-    let request = Request::get(VIEW).header(HOST, peer).body(Body::empty())?;
-    let answer = connect(peer, seams).await?.send_request(request).await?;
+async fn view_of(peer: &str, calls: &MemberCalls) -> Result<View, Failure> {
+    let mut request = Request::get(route::RING_VIEW.paths[0]).header(HOST, peer).body(Body::empty())?;
+    (calls.sign)(request.headers_mut());
+    let answer = connect(peer, &calls.seams).await?.send_request(request).await?;
     if answer.status() != StatusCode::OK {
         return Err(answer.status().to_string().into());
     }
@@ -86,6 +73,7 @@ mod tests {
     use skald_model::seam::{Connection, Listener, Network, Spawner};
     use skald_ring::MemoryRecords;
     use skald_testkit::SimWorld;
+    use std::io;
     use std::net::SocketAddr;
     use std::sync::Arc;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -128,7 +116,8 @@ mod tests {
         let etcd = MemoryRecords::new(world.clock.clone(), world.spawner.clone());
         etcd.set_away(true);
         let ring = Ring::open(Arc::new(etcd), seams.clone());
-        let learn = learn_ring(ring.clone(), seams.clone(), vec!["headless:3100".to_owned()]);
+        let learn =
+            learn_ring(ring.clone(), MemberCalls { seams: seams.clone(), sign: Arc::new(|_| ()) }, vec!["headless:3100".to_owned()]);
         world.spawner.run_by(&world.clock, within(&*seams.clock, 10 * PAUSE, learn));
         assert_eq!(ring.view().number, 7);
     }

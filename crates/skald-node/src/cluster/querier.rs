@@ -1,22 +1,20 @@
 use super::bucket::{self, AWAY_AFTER, BucketUse};
-use super::{Joined, StoreCheck, bucket_of, instance_address, instance_id, passing};
+use super::{Joined, StoreCheck, bucket_of, dialer, instance_address, instance_id, passing};
 use crate::{Failure, Objects, Site, ring};
 use async_trait::async_trait;
-use axum::Router;
 use skald_deletes::{BookNotifier, Deletes};
 use skald_model::seam::{Clock, within};
 use skald_querier::{Peer, Peers, Querier};
 use skald_replicas::Replicas;
 use skald_ring::{Records, Ring};
 use skald_rpc::{FragmentClient, FragmentCounter, Ingester, ReadFailure, fragment_routes};
-use skald_runtime::{ComponentStatus, Gate, Runtime};
+use skald_runtime::{ComponentStatus, Gate, Routes, Runtime, route};
 use skald_store::{Catalog, DataDir, ReadQueued, StoreError};
 use std::collections::HashMap;
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::service::Routes;
 
 /// Interval for looking whether any delete request is left.
 const DELETES_EVERY: Duration = Duration::from_secs(60);
@@ -44,7 +42,7 @@ impl QuerierProcess {
         let gate = runtime.listen().await?;
         let joined = Joined::new(runtime, records);
         joined.ring.remember(&site.config.storage.data_dir);
-        joined.learn_from_peers(runtime);
+        joined.learn_from_peers(runtime)?;
         let replicas = joined.replicas(runtime, site.limits.clone())?;
         let check = StoreCheck::new(&joined.ring, &site.config, &site.seams);
         bucket::connect(runtime, &joined.ring, &check, url, usage, store_ready);
@@ -57,10 +55,10 @@ impl QuerierProcess {
         Ok(QuerierProcess { site, joined, objects, querier, gate, ready })
     }
 
-    /// Starts serving `http`, `grpc` and the ring page.
-    pub(super) fn open(self, runtime: &Runtime, http: Router, grpc: Routes) {
+    /// Starts serving `routes` and the ring page.
+    pub(super) fn open(self, runtime: &Runtime, routes: Routes) {
         let QuerierProcess { site, joined, gate, ready, .. } = self;
-        gate.open(http.merge(ring::shared_routes(joined.ring.clone(), site.seams.clock)), grpc);
+        gate.open(routes.merge(ring::shared_routes(joined.ring.clone(), site.seams.clock)));
         super::ready_with_the_ring(runtime, &joined.ring, ready, |view| view.number > 0);
     }
 }
@@ -72,15 +70,15 @@ impl QuerierProcess {
 pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Failure> {
     let answering = QuerierProcess::begin(&runtime, records, BucketUse::Answering).await?;
     let QuerierProcess { site, joined, objects, querier, gate, .. } = &answering;
-    let (ring, address, seams) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, runtime.member_seams()?);
-    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &seams).ok()?) as Arc<dyn FragmentCounter>);
+    let (ring, address, dialer) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, dialer(&runtime)?);
+    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &dialer).ok()?) as Arc<dyn FragmentCounter>);
     let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), connect));
-    let mut grpc = Routes::default();
-    *grpc.axum_router_mut() =
-        std::mem::take(grpc.axum_router_mut()).merge(runtime.members_only(fragment_routes(Arc::new(querier.clone()))));
-    let passed = passing::routes(joined.ring.clone(), site.seams.clone());
-    let http = querier.routes().merge(site.delete_routes(&objects.deletes, &querier)).merge(passed);
-    answering.open(&runtime, http, grpc);
+    let routes = querier
+        .routes()
+        .service(&route::FRAGMENT_CALLS, fragment_routes(Arc::new(querier.clone())))
+        .merge(site.delete_routes(&objects.deletes, &querier))
+        .merge(passing::routes(ring.clone(), runtime.http_calls()?.seams));
+    answering.open(&runtime, routes);
     runtime.on_stop("place among the queriers", ring.announce_querier(&instance_id(&runtime)?, &address).end());
     runtime.on_stop("live tails", async move { querier.stop_tails().await });
     Ok(())

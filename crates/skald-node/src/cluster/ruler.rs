@@ -18,7 +18,7 @@ pub async fn rule(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fai
     let QuerierProcess { site, joined, objects, querier, gate, .. } = &answering;
     let (ring, address) = (joined.ring.clone(), instance_address(&runtime, gate.serving().http)?);
     let ruler = site.ruler(objects, querier.clone(), Arc::new(SharedGroups { ring: ring.clone(), address: address.clone() }))?;
-    answering.open(&runtime, ruler.routes(), tonic::service::Routes::default());
+    answering.open(&runtime, ruler.routes());
     let alive = ring.announce_ruler(&instance_id(&runtime)?, &address);
     runtime.on_stop("place among the rulers", alive.end());
     ruler.start();

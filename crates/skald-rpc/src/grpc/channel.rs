@@ -1,6 +1,7 @@
 //! Connections to other processes of the cluster, and time limits of calls.
 
 use futures::future::{BoxFuture, Either, FutureExt, pending, select};
+use http::HeaderMap;
 use hyper::rt::Executor;
 use hyper_util::rt::TokioIo;
 use skald_model::seam::{Clock, Connection, Seams, Spawner, within};
@@ -8,8 +9,10 @@ use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::Status;
-use tonic::transport::{Channel, Endpoint, Uri};
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::{Endpoint, Uri};
+use tonic::{Request, Status};
 
 /// Timeout for connecting, and for calls waiting on the connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,8 +31,35 @@ const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 #[error("address '{0}' is not of the form host:port")]
 pub struct InvalidAddress(pub String);
 
+/// How a process reaches the others.
+#[derive(Clone)]
+pub struct Dialer {
+    pub seams: Seams,
+    /// Adds to each call the proof that it comes from a member.
+    pub sign: Arc<dyn Fn(&mut HeaderMap) + Send + Sync>,
+}
+
+/// One that proves nothing.
+impl From<&Seams> for Dialer {
+    fn from(seams: &Seams) -> Self {
+        Dialer { seams: seams.clone(), sign: Arc::new(|_| ()) }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Signer(Arc<dyn Fn(&mut HeaderMap) + Send + Sync>);
+
+impl Interceptor for Signer {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        self.0(request.metadata_mut().as_mut());
+        Ok(request)
+    }
+}
+
+pub(super) type Channel = InterceptedService<tonic::transport::Channel, Signer>;
+
 /// A channel to `address` (`host:port`) that connects lazily and reconnects after failures.
-pub(super) fn channel(address: &str, seams: &Seams) -> Result<Channel, InvalidAddress> {
+pub(super) fn channel(address: &str, Dialer { seams, sign }: &Dialer) -> Result<Channel, InvalidAddress> {
     let invalid = || InvalidAddress(address.to_owned());
     let uri: Uri = format!("http://{address}").parse().map_err(|_| invalid())?;
     let parts = uri.host().zip(uri.port_u16());
@@ -46,7 +76,7 @@ pub(super) fn channel(address: &str, seams: &Seams) -> Result<Channel, InvalidAd
         .initial_connection_window_size(CONNECTION_WINDOW);
     let (seams, to) = (seams.clone(), Arc::<str>::from(address));
     let connector = tower::service_fn(move |_: Uri| connect(Arc::clone(&to), seams.clone()));
-    Ok(endpoint.connect_with_connector_lazy(connector))
+    Ok(InterceptedService::new(endpoint.connect_with_connector_lazy(connector), Signer(Arc::clone(sign))))
 }
 
 /// Completes at the caller's deadline.

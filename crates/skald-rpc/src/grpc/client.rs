@@ -1,4 +1,4 @@
-use super::channel::{InvalidAddress, Timer, channel, in_time, timer};
+use super::channel::{Channel, Dialer, InvalidAddress, Timer, channel, in_time, timer};
 use super::copies::put_replication;
 use super::errors::CallFailure;
 use super::rows::{Joined, tail_batch};
@@ -13,7 +13,7 @@ use crate::{
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt, try_unfold};
-use skald_model::seam::{Clock, Seams};
+use skald_model::seam::Clock;
 use skald_model::{DiskId, ErrorKind, StreamRows, TenantId};
 use skald_proto::encode_frame;
 use skald_proto::skald::v1 as wire;
@@ -23,7 +23,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tonic::metadata::{MetadataMap, MetadataValue};
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 /// Larger messages count as damaged. Responses come in small pieces, but a piece holds at least one row, which can be as large as a push.
@@ -53,13 +52,19 @@ pub struct IngesterClient {
 }
 
 impl IngesterClient {
-    /// A client for the ingester at `address` (`host:port`). Connects through the network in `seams` on the first call.
+    /// A client for the ingester at `address` (`host:port`). Connects on the first call.
     ///
     /// # Errors
     /// [`InvalidAddress`]
-    pub fn connect_lazy(address: &str, seams: &Seams, views: Arc<ViewNumbers>, settings: CallSettings) -> Result<Self, InvalidAddress> {
-        let calls = ingester_client::IngesterClient::new(channel(address, seams)?).max_decoding_message_size(ANSWER_BYTES_MAX);
-        Ok(IngesterClient { address: address.into(), calls, views, settings, clock: seams.clock.clone(), version: Arc::default() })
+    pub fn connect_lazy(
+        address: &str,
+        dialer: impl Into<Dialer>,
+        views: Arc<ViewNumbers>,
+        settings: CallSettings,
+    ) -> Result<Self, InvalidAddress> {
+        let dialer = dialer.into();
+        let calls = ingester_client::IngesterClient::new(channel(address, &dialer)?).max_decoding_message_size(ANSWER_BYTES_MAX);
+        Ok(IngesterClient { address: address.into(), calls, views, settings, clock: dialer.seams.clock, version: Arc::default() })
     }
 
     /// Builds a request with the version, view and trace headers.
@@ -215,8 +220,9 @@ impl Ingester for IngesterClient {
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
         let (client, tenant) = (self.clone(), tenant.clone());
-        let resume_from = request.resume_from.map(|generation| generation.0);
-        let request = self.request(wire::TailRequest { tenant: tenant.to_string(), selector: request.selector, resume_from });
+        let TailRequest { selector, narrowed, resume_from } = request;
+        let resume_from = resume_from.map(|generation| generation.0);
+        let request = self.request(wire::TailRequest { tenant: tenant.to_string(), selector, resume_from, narrowed });
         let mut timer = self.timer(Some(self.settings.timeout));
         let messages = self.answer(&mut timer, self.calls.clone().tail(request)).await?;
         let batches = try_unfold(messages, move |mut messages| {

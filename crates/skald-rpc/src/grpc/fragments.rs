@@ -1,19 +1,18 @@
 //! Calls between queriers, defined in `proto/skald/v1/fragment.proto`.
 
-use super::channel::{InvalidAddress, channel, in_time, timer};
+use super::channel::{Channel, Dialer, InvalidAddress, channel, in_time, timer};
 use super::server::{tenant, time_left};
 use super::values::{InvalidMessage, labels, put_labels};
 use crate::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun, put_trace};
 use async_trait::async_trait;
 use axum::Router;
 use skald_model::Timestamp;
-use skald_model::seam::{Clock, Seams};
+use skald_model::seam::Clock;
 use skald_proto::skald::v1 as wire;
 use skald_proto::skald::v1::fragments_client::FragmentsClient;
 use skald_proto::skald::v1::fragments_server::{Fragments, FragmentsServer, SERVICE_NAME};
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use tower::ServiceExt;
 
@@ -50,9 +49,9 @@ impl FragmentClient {
     ///
     /// # Errors
     /// [`InvalidAddress`]
-    pub fn connect_lazy(address: &str, seams: &Seams) -> Result<Self, InvalidAddress> {
-        let calls = FragmentsClient::new(channel(address, seams)?).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        Ok(FragmentClient { calls, clock: seams.clock.clone() })
+    pub fn connect_lazy(address: &str, dialer: &Dialer) -> Result<Self, InvalidAddress> {
+        let calls = FragmentsClient::new(channel(address, dialer)?).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        Ok(FragmentClient { calls, clock: dialer.seams.clock.clone() })
     }
 }
 

@@ -6,7 +6,7 @@ use crate::{one_stream, tenant};
 use skald_config::{ByteSize, Config, LoadedConfig, LogFormat, LogLevel, Mode, TlsConfig};
 use skald_model::seam::{Network, Seams};
 use skald_rpc::{Durability, Ingester, IngesterClient, PushError, ingester_routes};
-use skald_runtime::{Common, Logging, Metrics, Readiness, Runtime, ServeError, StdDisk, Tls, TokioNetwork};
+use skald_runtime::{Common, Logging, Metrics, Readiness, Routes, Runtime, ServeError, StdDisk, Tls, TokioNetwork, route};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
@@ -65,10 +65,8 @@ fn process(files: &TlsConfig) -> Runtime {
 async fn ingester(files: &TlsConfig) -> (Runtime, SocketAddr) {
     let (runtime, ingester) = (process(files), Arc::new(Scripted::default()));
     *ingester.push.answer.lock() = Some(Ok(Durability::ONE));
-    let routes = runtime.members_only(ingester_routes(ingester, Arc::default(), SETTINGS.push_bytes_max, runtime.stopping()));
-    let mut grpc = tonic::service::Routes::default();
-    *grpc.axum_router_mut() = std::mem::take(grpc.axum_router_mut()).merge(routes);
-    let address = runtime.serve(axum::Router::new(), grpc).await.expect("ports are free").grpc;
+    let calls = ingester_routes(ingester, Arc::default(), SETTINGS.push_bytes_max, runtime.stopping());
+    let address = runtime.serve(Routes::new().service(&route::INGESTER_CALLS, calls)).await.expect("ports are free").grpc;
     (runtime, address)
 }
 
@@ -92,7 +90,7 @@ async fn ingesters_answer_those_who_show_a_certificate() {
     let (ours, others) = (Authority::new(), Authority::new());
     let files = ours.issue("IP:127.0.0.1");
     let (_process, address) = ingester(&files).await;
-    let seams = process(&files).member_seams().expect("sound files");
+    let seams = process(&files).grpc_calls().expect("sound files").seams;
     let member = IngesterClient::connect_lazy(&address.to_string(), &seams, Arc::default(), SETTINGS).expect("a valid address");
     assert_eq!(member.push(&tenant(), one_stream(&[(1, "one")])).await.expect("it has a certificate"), Durability::ONE);
 
@@ -172,7 +170,7 @@ async fn wrong_files_are_named() {
         ),
     ];
     for (files, key, file, why) in cases {
-        let error = process(&files).serve(axum::Router::new(), tonic::service::Routes::default()).await.expect_err("a file is wrong");
+        let error = process(&files).serve(Routes::new()).await.expect_err("a file is wrong");
         assert!(matches!(error, ServeError::Tls(_)));
         let want = format!("{key} '{}' {why}", file.as_ref().expect("it is named").display());
         assert!(error.to_string().starts_with(&want), "{error}\n{want}");

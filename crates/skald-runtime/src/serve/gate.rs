@@ -1,23 +1,26 @@
 use super::{ListenAddresses, Runtime, not_found, only_grpc};
-use crate::routes::no_rules;
-use crate::tenancy::identified;
+use crate::caller_routes::caller_routes;
+use crate::common_routes::{common_routes, no_rules};
+use crate::middleware::RequestMetrics;
+use crate::route::{self, Port};
 use crate::traces::traced;
-use crate::{ConnectionLimits, HttpServer, RequestMetrics, ServeError, common_routes, retry_later};
+use crate::{ConnectionLimits, Guard, HttpServer, Routes, ServeError, dry_run, retry_later};
 use axum::Router;
+use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, any};
 use http::StatusCode;
 use http::header::RETRY_AFTER;
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge as Metric;
+use skald_access::Access;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::Code;
+use tonic::{Code, Status};
 use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::HealthService;
 use tower::ServiceExt;
@@ -26,15 +29,22 @@ use tower::ServiceExt;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// The listeners of a process that is still starting. Until [`Gate::open`], only the common routes and the health service work. Other
-/// requests get 503 or `UNAVAILABLE` with the reason.
+/// requests that the guard lets through get 503 or `UNAVAILABLE` with the reason.
 pub struct Gate {
-    runtime: Runtime,
-    requests: RequestMetrics,
-    http: Arc<RwLock<Router>>,
-    grpc: Arc<RwLock<Router>>,
-    health: HealthServer<HealthService>,
+    routers: Routers,
     servers: Servers,
     serving: ListenAddresses,
+}
+
+/// What the two ports answer with.
+struct Routers {
+    runtime: Runtime,
+    access: Arc<Access>,
+    guard: Guard,
+    requests: RequestMetrics,
+    health: HealthServer<HealthService>,
+    http: Arc<RwLock<Router>>,
+    grpc: Arc<RwLock<Router>>,
 }
 
 type Servers = Arc<Mutex<Option<(HttpServer, HttpServer)>>>;
@@ -46,7 +56,7 @@ impl Runtime {
     /// `server.graceful_shutdown_timeout`.
     ///
     /// # Errors
-    /// When a `server.grpc_tls` file is invalid, or a port cannot be bound, in which case neither stays open.
+    /// When a file for TLS or access is invalid, or a port cannot be bound, in which case neither stays open.
     pub async fn listen(&self) -> Result<Gate, ServeError> {
         let (config, seams) = (&self.0.config.server, &self.0.seams);
         let requests = RequestMetrics::new(self.metrics(), Arc::clone(&seams.clock));
@@ -57,7 +67,7 @@ impl Runtime {
             let gauge = connections.get_or_create_owned(&vec![("protocol", protocol)]);
             HttpServer::start_with_tls(address, router, limits, gauge, tls, seams).await
         };
-        let tls = self.grpc_tls()?;
+        let (http_tls, grpc_tls, access, guard) = (self.http_tls()?, self.grpc_tls()?, self.access()?, self.guard()?);
         let limits = ConnectionLimits {
             connections_max: config.http_listen_conn_limit,
             read_timeout: config.http_server_read_timeout,
@@ -66,16 +76,13 @@ impl Runtime {
             keepalive_time: config.grpc_server_keepalive_time,
             keepalive_timeout: config.grpc_server_keepalive_timeout,
         };
-        let closed = common_routes(self.0.common.clone()).merge(no_rules()).fallback_service(closed(self.clone()));
-        let http = Arc::new(RwLock::new(requests.wrap(closed)));
-        let health = self.health().await;
-        let mut closed = tonic::service::Routes::default();
-        *closed.axum_router_mut() = std::mem::take(closed.axum_router_mut()).fallback_service(closed_grpc(self.clone()));
-        let grpc = Arc::new(RwLock::new(grpc_router(closed, &health, &requests)));
-        let http_server = start(self.0.config.http_address(), dispatch(http.clone()), "http", limits, None).await?;
+        let (health, (http, grpc)) = (self.health().await, Default::default());
+        let routers = Routers { runtime: self.clone(), access, guard, requests, health, http, grpc };
+        routers.serve_starting();
+        let http_server = start(self.0.config.http_address(), dispatch(routers.http.clone()), "http", limits, http_tls).await?;
         // gRPC clients keep idle connections open indefinitely.
         let limits = ConnectionLimits { idle_timeout: Duration::ZERO, ..limits };
-        let started = start(self.0.config.grpc_address(), dispatch(grpc.clone()), "grpc", limits, tls).await;
+        let started = start(self.0.config.grpc_address(), dispatch(routers.grpc.clone()), "grpc", limits, grpc_tls).await;
         let grpc_server = match started {
             Ok(server) => server,
             Err(error) => {
@@ -86,7 +93,7 @@ impl Runtime {
         let serving = ListenAddresses { http: http_server.address(), grpc: grpc_server.address() };
         tracing::info!(http = %serving.http, grpc = %serving.grpc, "listening");
         let servers = Arc::new(Mutex::new(Some((http_server, grpc_server))));
-        let gate = Gate { runtime: self.clone(), requests, http, grpc, health, servers, serving };
+        let gate = Gate { routers, servers, serving };
         gate.stop_with_the_process();
         Ok(gate)
     }
@@ -98,21 +105,18 @@ impl Gate {
         self.serving
     }
 
-    /// Starts serving `http` and `grpc`.
-    pub fn open(self, http: Router, mut grpc: tonic::service::Routes) -> ListenAddresses {
-        let auth_enabled = self.runtime.0.config.auth_enabled;
-        *grpc.axum_router_mut() = identified(traced(std::mem::take(grpc.axum_router_mut())), auth_enabled);
-        let routes = traced(http).merge(common_routes(self.runtime.0.common.clone())).fallback_service(no_rules().fallback(not_found));
-        *self.http.write() = self.requests.wrap(identified(routes, auth_enabled));
-        *self.grpc.write() = grpc_router(grpc, &self.health, &self.requests);
+    /// Starts serving `routes`, each on its port.
+    pub fn open(self, routes: Routes) -> ListenAddresses {
+        self.routers.serve(traced(routes));
         // Register the hook again, so that the servers stop before the components created since.
         self.stop_with_the_process();
         self.serving
     }
 
     fn stop_with_the_process(&self) {
-        let (servers, bound) = (self.servers.clone(), self.runtime.0.config.server.graceful_shutdown_timeout / 2);
-        self.runtime.on_stop("servers", async move {
+        let runtime = &self.routers.runtime;
+        let (servers, bound) = (self.servers.clone(), runtime.0.config.server.graceful_shutdown_timeout / 2);
+        runtime.on_stop("servers", async move {
             let servers = servers.lock().take();
             if let Some((http, grpc)) = servers {
                 futures::join!(http.stop(bound), grpc.stop(bound));
@@ -121,8 +125,38 @@ impl Gate {
     }
 }
 
-fn grpc_router(grpc: tonic::service::Routes, health: &HealthServer<HealthService>, requests: &RequestMetrics) -> Router {
-    requests.wrap(grpc.add_service(health.clone()).into_axum_router().layer(from_fn(only_grpc)))
+impl Routers {
+    fn serve(&self, own: Routes) {
+        let (http, grpc) = self.guarded(dry_run::checked(own.or(self.common())));
+        self.replace(http.fallback(not_found), grpc.fallback(async || Status::unimplemented("").into_http::<Body>()));
+    }
+
+    fn serve_starting(&self) {
+        let starting = |port: Port| {
+            let runtime = self.runtime.clone();
+            move || std::future::ready(not_ready(&runtime, port))
+        };
+        let all = route::TABLE.iter().fold(Routes::new(), |routes, route| routes.on(route, starting(route.port)));
+        let (http, grpc) = self.guarded(dry_run::checked(self.common()).or(all));
+        self.replace(http.fallback(starting(Port::Http)), grpc.fallback(starting(Port::Grpc)));
+    }
+
+    fn common(&self) -> Routes {
+        let health = tonic::service::Routes::new(self.health.clone()).into_axum_router();
+        let routes = common_routes(self.runtime.0.common.clone()).merge(caller_routes(Arc::clone(&self.access))).merge(no_rules());
+        routes.service(&route::HEALTH, health)
+    }
+
+    /// For the HTTP port and the gRPC port.
+    fn guarded(&self, routes: Routes) -> (Router, Router) {
+        let (http, grpc) = routes.partition(|route| route.port == Port::Http);
+        (self.guard.router(http), self.guard.router(grpc))
+    }
+
+    fn replace(&self, http: Router, grpc: Router) {
+        *self.http.write() = self.requests.wrap(http);
+        *self.grpc.write() = self.requests.wrap(grpc.layer(from_fn(only_grpc)));
+    }
 }
 
 /// Dispatches each request to the current router.
@@ -138,18 +172,10 @@ fn dispatch(routes: Arc<RwLock<Router>>) -> Router {
 }
 
 /// Responds with the reason why the process is not ready.
-fn closed(runtime: Runtime) -> MethodRouter {
-    any(async move || {
-        let (why, after) = (why_not_ready(&runtime), RETRY_PAUSE.as_secs().to_string());
-        (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, after)], format!("{why}\n")).into_response()
-    })
-}
-
-/// Like `closed`, for gRPC.
-fn closed_grpc(runtime: Runtime) -> MethodRouter {
-    any(async move || retry_later(Code::Unavailable, why_not_ready(&runtime), RETRY_PAUSE).into_http::<axum::body::Body>())
-}
-
-fn why_not_ready(runtime: &Runtime) -> String {
-    runtime.readiness().check().err().unwrap_or_else(|| "starting".to_owned())
+fn not_ready(runtime: &Runtime, port: Port) -> Response {
+    let why = runtime.readiness().check().err().unwrap_or_else(|| "starting".to_owned());
+    match port {
+        Port::Http => (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, RETRY_PAUSE.as_secs())], format!("{why}\n")).into_response(),
+        Port::Grpc => retry_later(Code::Unavailable, why, RETRY_PAUSE).into_http(),
+    }
 }

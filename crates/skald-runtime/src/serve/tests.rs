@@ -1,7 +1,6 @@
 use super::*;
 use crate::{Logging, TokioNetwork, seams};
 use async_trait::async_trait;
-use axum::routing::get;
 use skald_config::{ByteSize, LoadedConfig, LogFormat, LogLevel, Mode};
 use skald_model::seam::{Connection, Listener, Network};
 use std::io;
@@ -34,8 +33,8 @@ async fn ask(address: SocketAddr, path: &str) -> String {
 async fn both_ports_follow_readiness() {
     let runtime = runtime(|_| ());
     let part = runtime.readiness().register("ingester");
-    let router = Router::new().route("/own", get(|| async { "mine" }));
-    let serving = runtime.serve(router, tonic::service::Routes::default()).await.expect("ports are free");
+    let router = Routes::new().on(&crate::route::RING, async || "mine");
+    let serving = runtime.serve(router).await.expect("ports are free");
     let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", serving.grpc)).expect("it is an address");
     let mut health = HealthClient::new(channel.connect().await.expect("it listens"));
     let mut watched = health.watch(HealthCheckRequest::default()).await.expect("it can be watched").into_inner();
@@ -48,7 +47,7 @@ async fn both_ports_follow_readiness() {
     assert!(ask(serving.http, "/ready").await.starts_with("HTTP/1.1 200"));
     runtime.set_stopping();
     assert_eq!(status().await, ServingStatus::NotServing);
-    assert!(ask(serving.http, "/own").await.ends_with("mine"));
+    assert!(ask(serving.http, "/ring").await.ends_with("mine"));
     let metrics = ask(serving.http, "/metrics").await;
     for line in [
         "skald_request_duration_seconds_count{method=\"GET\",route=\"ready\",status_code=\"503\"} 1",
@@ -62,7 +61,7 @@ async fn both_ports_follow_readiness() {
 #[tokio::test]
 async fn what_is_not_served_says_so() {
     let runtime = runtime(|_| ());
-    let serving = runtime.serve(Router::new(), tonic::service::Routes::default()).await.expect("ports are free");
+    let serving = runtime.serve(Routes::new()).await.expect("ports are free");
     let answer = ask(serving.http, "/nowhere").await;
     assert!(answer.starts_with("HTTP/1.1 404") && answer.ends_with("404 page not found\n"), "{answer}");
     let answer = ask(serving.grpc, "/loki/api/v1/push").await;
@@ -105,12 +104,12 @@ impl Listener for CountedListener {
 #[tokio::test]
 async fn when_one_port_is_taken_neither_is_listened_on() {
     let first = runtime(|_| ());
-    let taken = first.serve(Router::new(), tonic::service::Routes::default()).await.expect("ports are free");
+    let taken = first.serve(Routes::new()).await.expect("ports are free");
     let second = runtime(|config| config.server.grpc_listen_port = taken.grpc.port());
     let open = Arc::new(());
     let seams = Seams { network: Arc::new(Counted { open: Arc::clone(&open) }), ..second.seams().clone() };
     let second = Runtime::new(second.0.common.clone(), seams);
-    let error = second.serve(Router::new(), tonic::service::Routes::default()).await.expect_err("the gRPC port is taken");
+    let error = second.serve(Routes::new()).await.expect_err("the gRPC port is taken");
     assert_eq!(error.to_string(), format!("cannot listen on {}: address in use", taken.grpc));
     assert!(second.next_stop().is_none());
     // Held by the test and by the network, and by no listener.

@@ -26,6 +26,24 @@ impl TlsError {
     }
 }
 
+/// What is spoken over TLS.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Protocol {
+    /// With client certificates.
+    Grpc,
+    /// Without, since a browser would ask its user for one. Members call each other with HTTP/1.1.
+    Http,
+}
+
+impl Protocol {
+    pub fn name(self) -> &'static str {
+        match self {
+            Protocol::Grpc => "gRPC",
+            Protocol::Http => "HTTP",
+        }
+    }
+}
+
 /// The files as they were read.
 #[derive(PartialEq, Eq)]
 pub(super) struct Material {
@@ -50,25 +68,25 @@ impl Material {
     }
 
     /// The configuration for outgoing connections.
-    pub fn client(&self) -> Result<ClientConfig, TlsError> {
+    pub fn client(&self, protocol: Protocol) -> Result<ClientConfig, TlsError> {
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("the provider knows the default versions").with_root_certificates(self.roots()?);
-        let mut config = match &self.own {
+        let mut config = match self.own.as_ref().filter(|_| protocol == Protocol::Grpc) {
             Some((certificate, key)) => {
                 let config = builder.with_client_auth_cert(certificate.certificates()?, key.private_key()?);
                 config.map_err(|error| key.error(format!("cannot be used with {}: {error}", certificate.key)))?
             }
             None => builder.with_no_client_auth(),
         };
-        config.alpn_protocols = vec![b"h2".to_vec()];
+        config.alpn_protocols = vec![if protocol == Protocol::Grpc { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
         Ok(config)
     }
 
-    /// The configuration for incoming connections. With a CA configured, client certificates are verified but optional.
-    pub fn server(&self) -> Result<ServerConfig, TlsError> {
+    /// The configuration for incoming connections. For gRPC with a CA, client certificates are verified but optional.
+    pub fn server(&self, protocol: Protocol) -> Result<ServerConfig, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("the provider knows the default versions");
-        let builder = match &self.ca {
+        let builder = match self.ca.as_ref().filter(|_| protocol == Protocol::Grpc) {
             Some(ca) => {
                 let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(self.roots()?), provider()).allow_unauthenticated();
                 builder.with_client_cert_verifier(clients.build().map_err(|error| ca.error(format!("cannot be used: {error}")))?)

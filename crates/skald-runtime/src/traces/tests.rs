@@ -43,7 +43,7 @@ async fn ask(path: &str, headers: &[(&str, &str)]) -> Response {
         StatusCode::INTERNAL_SERVER_ERROR
     }
     let request = headers.iter().fold(Request::builder().uri(path), |request, (name, value)| request.header(*name, *value));
-    let router = traced(Router::new().route("/a/{name}", any(work)).route("/skald.v1.Ingester/{*call}", any(work)));
+    let router = axum::Router::new().route("/a/{name}", any(work)).route("/skald.v1.Ingester/{*call}", any(work)).layer(from_fn(trace));
     router.oneshot(request.body(Body::empty()).expect("it is a request")).await.expect("routers do not fail")
 }
 

@@ -1,0 +1,117 @@
+use crate::identity::Proof;
+use crate::{Identity, Scope};
+use skald_logql::exec::StreamPolicy;
+use skald_model::TenantId;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+/// What one entry of `grants` gives.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Grant {
+    pub scopes: BTreeSet<Scope>,
+    pub tenants: Tenants,
+    pub streams: Streams,
+}
+
+/// The tenants of a grant.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Tenants {
+    All,
+    Only(BTreeSet<TenantId>),
+}
+
+/// The streams of a tenant that a caller has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Streams {
+    All,
+    Only(StreamPolicy),
+}
+
+impl Streams {
+    pub fn policy(&self) -> Option<&StreamPolicy> {
+        match self {
+            Streams::All => None,
+            Streams::Only(policy) => Some(policy),
+        }
+    }
+
+    /// Whether these include all of `other`.
+    pub fn cover(&self, other: &Streams) -> bool {
+        self.policy().is_none_or(|own| other.policy().is_some_and(|other| own.covers(other)))
+    }
+}
+
+/// The grants of an access file, by whom they are given to. They only add up.
+#[derive(Debug, Default)]
+pub struct Grants {
+    /// By the name of a caller or a group.
+    named: HashMap<String, Vec<Arc<Grant>>>,
+    /// Those to all callers of an issuer, by its name.
+    of_issuers: HashMap<String, Vec<Arc<Grant>>>,
+}
+
+impl Grants {
+    pub(crate) fn give(&mut self, name: &str, grant: Arc<Grant>) {
+        self.named.entry(name.to_owned()).or_default().push(grant);
+    }
+
+    pub(crate) fn give_to_all_of(&mut self, issuer: &str, grant: Arc<Grant>) {
+        self.of_issuers.entry(issuer.to_owned()).or_default().push(grant);
+    }
+
+    /// Whether a grant is given to this caller or group.
+    pub(crate) fn name(&self, name: &str) -> bool {
+        self.named.contains_key(name)
+    }
+
+    /// The grants of `caller`. One that is given to several of its groups comes several times.
+    pub fn of<'a>(&'a self, caller: &'a Identity) -> impl Iterator<Item = &'a Grant> {
+        let names = std::iter::once(&*caller.name).chain(caller.groups.iter().map(String::as_str));
+        let of_issuer = match &caller.proof {
+            Proof::Issuer { name, .. } => self.of_issuers.get(&**name),
+            Proof::Nothing | Proof::Token(_) | Proof::Password(_) => None,
+        };
+        names.filter_map(|name| self.named.get(name)).chain(of_issuer).flatten().map(|grant| &**grant)
+    }
+
+    fn with_scope<'a>(&'a self, caller: &'a Identity, scope: Scope) -> impl Iterator<Item = &'a Grant> {
+        self.of(caller).filter(move |grant| grant.scopes.contains(&scope))
+    }
+
+    /// Whether `caller` has the scope, for whichever tenant.
+    pub fn has_scope(&self, caller: &Identity, scope: Scope) -> bool {
+        self.with_scope(caller, scope).next().is_some()
+    }
+
+    /// The tenant for which `caller` has the scope, if there is exactly one.
+    pub fn only_tenant(&self, caller: &Identity, scope: Scope) -> Option<TenantId> {
+        let mut found = None;
+        for grant in self.with_scope(caller, scope) {
+            let Tenants::Only(tenants) = &grant.tenants else { return None };
+            for tenant in tenants {
+                if *found.get_or_insert(tenant) != tenant {
+                    return None;
+                }
+            }
+        }
+        found.cloned()
+    }
+
+    /// The streams of `tenant` for which `caller` has the scope. `None` without a grant.
+    pub fn streams(&self, caller: &Identity, scope: Scope, tenant: &TenantId) -> Option<Streams> {
+        let is_for_tenant = |grant: &&Grant| match &grant.tenants {
+            Tenants::All => true,
+            Tenants::Only(tenants) => tenants.contains(tenant),
+        };
+        let mut policies = Vec::new();
+        for grant in self.with_scope(caller, scope).filter(is_for_tenant) {
+            let Streams::Only(policy) = &grant.streams else { return Some(Streams::All) };
+            policies.push(policy);
+        }
+        match policies[..] {
+            [] => None,
+            [one] => Some(Streams::Only(one.clone())),
+            _ => Some(Streams::Only(StreamPolicy::any_of(policies.iter().flat_map(|policy| policy.selectors()).cloned()))),
+        }
+    }
+}

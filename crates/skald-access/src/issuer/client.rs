@@ -1,0 +1,186 @@
+//! The three requests to a provider: for its metadata, for its keys, and to exchange the code of a login.
+
+use super::keys::KeySource;
+use super::settings::private_url;
+use super::{IssuerSettings, LoginSettings};
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use reqwest::{Client, RequestBuilder, Url};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use skald_config::decode_text;
+use skald_http::{Roots, TlsOptions, client_builder};
+use skald_model::chain;
+use skald_model::seam::{Disk, Seams, WorkDropped, run_blocking};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// How long metadata is used before it is fetched again.
+const METADATA_LIFETIME: Duration = Duration::from_secs(300);
+
+/// Why a provider could not be asked, or what it has refused.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProviderError {
+    #[error("{key} '{}' cannot be used: {why}", path.display())]
+    File { key: &'static str, path: PathBuf, why: String },
+    #[error("{url}: {why}")]
+    Request { url: String, why: String },
+    /// With the provider's error code.
+    #[error("{url} has refused the request: {code}")]
+    Refused { url: String, code: String },
+    #[error(transparent)]
+    Stopping(#[from] WorkDropped),
+}
+
+/// What a provider publishes about itself.
+#[derive(Deserialize)]
+struct Metadata {
+    issuer: String,
+    jwks_uri: String,
+    #[serde(default)]
+    authorization_endpoint: String,
+    #[serde(default)]
+    token_endpoint: String,
+    /// Basic, if the provider lists none.
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+#[derive(Clone)]
+pub(crate) struct ProviderClient {
+    settings: Arc<IssuerSettings>,
+    seams: Seams,
+    /// With the monotonic time at which it was fetched.
+    metadata: Arc<Mutex<Option<(Duration, Arc<Metadata>)>>>,
+}
+
+impl ProviderClient {
+    pub(super) fn new(settings: IssuerSettings, seams: Seams) -> Self {
+        ProviderClient { settings: Arc::new(settings), seams, metadata: Arc::default() }
+    }
+
+    /// Where a browser logs in.
+    pub(crate) async fn authorization_url(&self) -> Result<Url, ProviderError> {
+        checked("authorization_endpoint", &self.metadata().await?.authorization_endpoint)
+    }
+
+    /// Exchanges the code of a login for its ID token.
+    pub(crate) async fn id_token(&self, login: &LoginSettings, code: &str, verifier: &str) -> Result<String, ProviderError> {
+        #[derive(Deserialize)]
+        struct Tokens {
+            id_token: String,
+        }
+        let metadata = self.metadata().await?;
+        let url = checked("token_endpoint", &metadata.token_endpoint)?;
+        let (client, secret) = self.client_and_secret("login.client_secret_file", login.client_secret_file.clone()).await?;
+        let mut request = client.post(url.clone()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let mut form =
+            vec![("grant_type", "authorization_code"), ("code", code), ("redirect_uri", &login.redirect_url), ("code_verifier", verifier)];
+        let methods = metadata.token_endpoint_auth_methods_supported.as_ref();
+        let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        match &secret {
+            Some(secret) if methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")) => {
+                request = request.basic_auth(encoded(&login.client_id), Some(encoded(secret)));
+            }
+            Some(secret) => form.extend([("client_id", &*login.client_id), ("client_secret", secret)]),
+            None => form.push(("client_id", &login.client_id)),
+        }
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        Ok(send::<Tokens>(&url, request.body(form)).await?.id_token)
+    }
+
+    async fn metadata(&self) -> Result<Arc<Metadata>, ProviderError> {
+        let now = self.seams.clock.monotonic();
+        if let Some((_, known)) = self.metadata.lock().as_ref().filter(|(fetched, _)| now < *fetched + METADATA_LIFETIME) {
+            return Ok(Arc::clone(known));
+        }
+        let url = checked("url", &format!("{}/.well-known/openid-configuration", self.settings.url.trim_end_matches('/')))?;
+        let metadata: Arc<Metadata> = Arc::new(self.get(&url).await?);
+        if metadata.issuer != self.settings.url {
+            return Err(failed(&url, format!("the provider calls itself {:?}; the issuer's url must be exactly that", metadata.issuer)));
+        }
+        *self.metadata.lock() = Some((now, Arc::clone(&metadata)));
+        Ok(metadata)
+    }
+
+    async fn get<T: DeserializeOwned>(&self, url: &Url) -> Result<T, ProviderError> {
+        let (client, token) = self.client_and_secret("token_file", self.settings.token_file.clone()).await?;
+        send(url, token.into_iter().fold(client.get(url.clone()), RequestBuilder::bearer_auth)).await
+    }
+
+    async fn client_and_secret(&self, key: &'static str, file: Option<PathBuf>) -> Result<(Client, Option<String>), ProviderError> {
+        let (settings, disk) = (Arc::clone(&self.settings), Arc::clone(&self.seams.disk));
+        let read = move || Ok((tls_client(settings.ca_file.as_deref(), &*disk)?, read_secret(key, file.as_deref(), &*disk)?));
+        run_blocking(&*self.seams.spawner, read).await?
+    }
+}
+
+#[async_trait]
+impl KeySource for ProviderClient {
+    async fn fetch_keys(&self) -> Result<Vec<Value>, ProviderError> {
+        #[derive(Deserialize)]
+        struct KeySet {
+            keys: Vec<Value>,
+        }
+        let url = match &self.settings.keys_url {
+            Some(url) => checked("keys_url", url)?,
+            None => checked("jwks_uri", &self.metadata().await?.jwks_uri)?,
+        };
+        Ok(self.get::<KeySet>(&url).await?.keys)
+    }
+}
+
+fn checked(name: &str, url: &str) -> Result<Url, ProviderError> {
+    private_url(url)
+        .ok_or_else(|| ProviderError::Request { url: format!("{url:?}"), why: format!("the provider's {name} is no https URL") })
+}
+
+fn failed(url: &Url, why: String) -> ProviderError {
+    ProviderError::Request { url: url.to_string(), why }
+}
+
+/// Errors never quote the answer, which may hold tokens.
+async fn send<T: DeserializeOwned>(url: &Url, request: RequestBuilder) -> Result<T, ProviderError> {
+    let broken = |error: reqwest::Error| failed(url, chain(&error.without_url()));
+    let request = request.header(ACCEPT, "application/json, application/jwk-set+json").timeout(TIMEOUT);
+    let (mut answer, mut body) = (request.send().await.map_err(broken)?, Vec::new());
+    while let Some(chunk) = answer.chunk().await.map_err(broken)? {
+        body.extend(chunk);
+        if body.len() > ANSWER_BYTES_MAX {
+            return Err(failed(url, "the answer is larger than 1 MiB".to_owned()));
+        }
+    }
+    let status = answer.status();
+    if status.is_success() {
+        return serde_json::from_slice(&body)
+            .map_err(|_| failed(url, "the answer is not the JSON that OpenID Connect asks for".to_owned()));
+    }
+    match serde_json::from_slice::<Value>(&body).unwrap_or_default()["error"].as_str().filter(|_| status.is_client_error()) {
+        Some(code) => Err(ProviderError::Refused { url: url.to_string(), code: crate::login::error_code(code) }),
+        None => Err(failed(url, format!("the answer is {status}"))),
+    }
+}
+
+/// Follows no redirect, which could lead away from TLS. Blocks on the disk.
+pub(super) fn tls_client(ca_file: Option<&Path>, disk: &dyn Disk) -> Result<Client, ProviderError> {
+    let unusable = |why: String| ProviderError::File { key: "ca_file", path: ca_file.map(Path::to_owned).unwrap_or_default(), why };
+    let pem = ca_file.map(|path| disk.read(path)).transpose().map_err(|error| unusable(error.to_string()))?;
+    let tls = TlsOptions { roots: pem.as_deref().map_or(Roots::default(), Roots::Pem), ..TlsOptions::default() };
+    let builder = client_builder(&tls).map_err(|error| unusable(format!("it {}", error.problem)))?;
+    builder.redirect(reqwest::redirect::Policy::none()).build().map_err(|error| unusable(chain(&error)))
+}
+
+/// The text of a file without the blanks around it. Blocks on the disk.
+pub(super) fn read_secret(key: &'static str, file: Option<&Path>, disk: &dyn Disk) -> Result<Option<String>, ProviderError> {
+    let Some(path) = file else { return Ok(None) };
+    let unusable = |why: String| ProviderError::File { key, path: path.to_owned(), why };
+    let bytes = disk.read(path).map_err(|error| unusable(error.to_string()))?;
+    match decode_text(&bytes).as_deref().map(str::trim) {
+        Ok("") | Err(_) => Err(unusable("it is empty, or no text".to_owned())),
+        Ok(secret) => Ok(Some(secret.to_owned())),
+    }
+}

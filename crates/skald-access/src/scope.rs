@@ -1,0 +1,42 @@
+use serde::Deserialize;
+use std::fmt;
+
+/// A kind of thing that a grant allows. No scope includes another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Scope {
+    Read,
+    Write,
+    Rules,
+    Delete,
+    Hold,
+    Monitor,
+    Admin,
+}
+
+impl Scope {
+    pub const ALL: [Scope; 7] = [Scope::Read, Scope::Write, Scope::Rules, Scope::Delete, Scope::Hold, Scope::Monitor, Scope::Admin];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Scope::Read => "read",
+            Scope::Write => "write",
+            Scope::Rules => "rules",
+            Scope::Delete => "delete",
+            Scope::Hold => "hold",
+            Scope::Monitor => "monitor",
+            Scope::Admin => "admin",
+        }
+    }
+
+    /// Whether it is granted for tenants. The others are about the whole process.
+    pub fn is_of_tenants(self) -> bool {
+        !matches!(self, Scope::Monitor | Scope::Admin)
+    }
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}

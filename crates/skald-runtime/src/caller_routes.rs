@@ -1,0 +1,94 @@
+//! The routes that are about the caller: who it is, and a browser's login.
+
+use crate::guard::Audited;
+use crate::{Permit, Routes, route};
+use axum::Json;
+use axum::extract::{RawQuery, State};
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use axum::{Extension, response::Redirect};
+use http::header::{CACHE_CONTROL, SET_COOKIE, X_CONTENT_TYPE_OPTIONS};
+use http::{Extensions, HeaderMap, HeaderName, StatusCode};
+use serde_json::{Value, json};
+use skald_access::{ATTEMPT_COOKIE, ATTEMPT_LIFETIME, LOGIN_COOKIE, LOGIN_LIFETIME};
+use skald_access::{Access, Credential, Grant, LoginError, Tenants, cookie};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+const NO_STORE: [(HeaderName, &str); 1] = [(CACHE_CONTROL, "no-store")];
+
+pub(crate) fn caller_routes(access: Arc<Access>) -> Routes {
+    Routes::new()
+        .on(&route::WHOAMI, whoami)
+        .on(&route::LOGIN, begin_login)
+        .on(&route::LOGIN_CALLBACK, finish_login)
+        .on(&route::LOGOUT, logout)
+        .with_state(access)
+}
+
+async fn whoami(State(access): State<Arc<Access>>, extensions: Extensions) -> impl IntoResponse {
+    let permit = Permit::found(&extensions);
+    let Some(caller) = permit.identity() else {
+        return (NO_STORE, Json(json!({"access": "off", "caller": "anonymous", "groups": [], "expires": null, "grants": []})));
+    };
+    let mut grants: Vec<Value> = Vec::new();
+    for grant in access.with_grants(|all| all.of(caller).map(shown).collect::<Vec<_>>()) {
+        if !grants.contains(&grant) {
+            grants.push(grant);
+        }
+    }
+    let expires = caller.expires().and_then(|time| jiff::Timestamp::from_second(time.0 / 1_000_000_000).ok()).map(|time| time.to_string());
+    (NO_STORE, Json(json!({"access": "on", "caller": **caller.name(), "groups": caller.groups(), "expires": expires, "grants": grants})))
+}
+
+fn shown(grant: &Grant) -> Value {
+    let scopes: Vec<&str> = grant.scopes.iter().map(|scope| scope.name()).collect();
+    let tenants = match &grant.tenants {
+        Tenants::Only(tenants) if grant.scopes.iter().any(|scope| scope.is_of_tenants()) => tenants.iter().map(|id| id.as_str()).collect(),
+        _ => vec!["*"],
+    };
+    json!({"scopes": scopes, "tenants": tenants, "streams": grant.streams.policy().map(|policy| policy.texts())})
+}
+
+async fn begin_login(State(access): State<Arc<Access>>, query: RawQuery) -> Response {
+    let parameters = parameters(query);
+    let [issuer, next] = ["issuer", "next"].map(|name| parameters.get(name).map(String::as_str).filter(|value| !value.is_empty()));
+    match access.begin_login(issuer, next).await {
+        Ok(begun) => {
+            (NO_STORE, [set_cookie(ATTEMPT_COOKIE, &begun.cookie, ATTEMPT_LIFETIME)], Redirect::to(&begun.location)).into_response()
+        }
+        Err(error) => failed(&error),
+    }
+}
+
+async fn finish_login(State(access): State<Arc<Access>>, query: RawQuery, headers: HeaderMap) -> Response {
+    match access.finish_login(cookie(&headers, ATTEMPT_COOKIE), &parameters(query)).await {
+        Ok(finished) => {
+            let cookies = [set_cookie(LOGIN_COOKIE, &finished.cookie, LOGIN_LIFETIME), set_cookie(ATTEMPT_COOKIE, "", Duration::ZERO)];
+            let audited = Audited { caller: Some(Arc::clone(finished.identity.name())), reason: None };
+            let next = Redirect::to(finished.next.as_deref().unwrap_or(route::WHOAMI.paths[0]));
+            (NO_STORE, AppendHeaders(cookies), Extension(audited), next).into_response()
+        }
+        Err(error) => failed(&error),
+    }
+}
+
+/// Makes the browser forget its login. A copy of the cookie stays valid until it expires.
+async fn logout(State(access): State<Arc<Access>>, headers: HeaderMap) -> Response {
+    let caller = access.authenticate(&Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default()), None).await;
+    let audited = Audited { caller: caller.ok().map(|caller| Arc::clone(caller.name())), reason: None };
+    (StatusCode::NO_CONTENT, [set_cookie(LOGIN_COOKIE, "", Duration::ZERO)], Extension(audited), ()).into_response()
+}
+
+fn parameters(RawQuery(query): RawQuery) -> HashMap<String, String> {
+    form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect()
+}
+
+fn set_cookie(name: &str, value: &str, lifetime: Duration) -> (HeaderName, String) {
+    (SET_COOKIE, format!("{name}={value}; Max-Age={}; Path=/; HttpOnly; Secure; SameSite=Lax", lifetime.as_secs()))
+}
+
+fn failed(error: &LoginError) -> Response {
+    let audited = Extension(Audited { caller: None, reason: Some(error.to_string()) });
+    (error.status(), NO_STORE, [(X_CONTENT_TYPE_OPTIONS, "nosniff")], audited, format!("{error}\n")).into_response()
+}

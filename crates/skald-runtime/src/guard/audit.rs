@@ -1,0 +1,204 @@
+//! Makes audit records of requests, and has the file that they are written to.
+
+use super::Refusal;
+use super::decision::address;
+use crate::route::{Action, Needs, Route, Scope};
+use crate::{Permit, dry_run, query_of, tenancy};
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use http::request::Parts;
+use skald_access::{AuditLog, AuditRecord, AuditSink};
+use skald_config::without_credentials;
+use skald_model::TenantId;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The parameters that are recorded. Any other might hold a secret.
+const PARAMETERS: [&str; 18] = [
+    "copies",
+    "dry_run",
+    "end",
+    "explain",
+    "force",
+    "forget",
+    "hold_id",
+    "log_level",
+    "match",
+    "match[]",
+    "query",
+    "reason",
+    "request_id",
+    "since",
+    "start",
+    "store",
+    "time",
+    "until",
+];
+/// Longer texts are cut.
+const PARAMETER_BYTES_MAX: usize = 8 << 10;
+const TEXT_BYTES_MAX: usize = 512;
+
+/// What a handler adds to its request's record, in the extensions of its response.
+#[derive(Clone, Default)]
+pub(crate) struct Audited {
+    pub(crate) caller: Option<Arc<str>>,
+    pub(crate) reason: Option<String>,
+}
+
+/// The record of a request that was allowed. It is written when this is dropped, so also if the client leaves before the answer.
+pub(super) struct Recording<'a> {
+    log: &'a AuditLog,
+    route: &'static Route,
+    permit: Permit,
+    /// `None` if nothing is left to write.
+    record: Option<AuditRecord>,
+}
+
+impl<'a> Recording<'a> {
+    pub(super) fn new(log: &'a AuditLog, route: &'static Route, head: &Parts, permit: &Permit) -> Self {
+        let audit = match route.action {
+            Action::Change => "change",
+            Action::Tail => "tail",
+            Action::Login => "login",
+            Action::Query | Action::Status | Action::Push => "query",
+        };
+        let tenant = permit.tenants().ok().map(|tenants| tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|"));
+        let caller = permit.identity().map(|identity| Arc::clone(identity.name()));
+        let record = AuditRecord { audit, caller, tenant, outcome: "abandoned", ..record_of(route, head) };
+        Recording { log, route, permit: permit.clone(), record: Some(record) }
+    }
+
+    pub(super) async fn run(mut self, request: Request, next: Next) -> Response {
+        if self.route.action == Action::Change {
+            return self.run_change(request, next).await;
+        }
+        let response = next.run(request).await;
+        self.answered(&response);
+        response
+    }
+
+    /// A change is recorded before it runs, and again only if it fails.
+    async fn run_change(mut self, mut request: Request, next: Next) -> Response {
+        let mut record = AuditRecord { outcome: "allowed", ..self.record.take().expect("nothing was written yet") };
+        // Only these take a form. A rule group may be sent under a form's content type.
+        if self.route.needs == Needs::Scope(Scope::Admin) {
+            let (head, body) = request.into_parts();
+            let Ok(form) = to_bytes(body, dry_run::BODY_BYTES_MAX).await else { return dry_run::refuse_body() };
+            add_parameters(&mut record, self.route, &form);
+            request = Request::from_parts(head, Body::from(form));
+        }
+        let response = match self.log.record_first(&record).await {
+            Ok(()) => next.run(request).await,
+            Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
+        };
+        if has_failed(&response) {
+            self.record = Some(record);
+            self.answered(&response);
+        }
+        response
+    }
+
+    fn answered(&mut self, response: &Response) {
+        let Some(record) = &mut self.record else { return };
+        record.outcome = if has_failed(response) { "failed" } else { "allowed" };
+        record.status = Some(response.status().as_u16());
+        if let Some(Audited { caller, reason }) = response.extensions().get().cloned() {
+            (record.caller, record.reason) = (caller, reason);
+        }
+    }
+}
+
+impl Drop for Recording<'_> {
+    fn drop(&mut self) {
+        let Some(record) = &mut self.record else { return };
+        self.permit.form().into_iter().for_each(|form| add_parameters(record, self.route, form));
+        // Anybody can fail to log in, as often as they like.
+        if self.route.action == Action::Login && record.caller.is_none() {
+            self.log.record_refusal(record, None);
+        } else {
+            self.log.record(record);
+        }
+    }
+}
+
+fn has_failed(response: &Response) -> bool {
+    response.status().as_u16() >= 400
+}
+
+pub(super) fn record_refusal(log: &AuditLog, route: &Route, head: &Parts, refusal: &Refusal) {
+    let proven = refusal.caller.as_deref();
+    let record = AuditRecord {
+        audit: "refusal",
+        caller: proven.map(|caller| caller.name()).or(refusal.claimed_caller.as_ref()).cloned(),
+        tenant: tenancy::named(&head.headers).ok().flatten().map(|named| cut(&named, TEXT_BYTES_MAX)),
+        outcome: "refused",
+        status: Some(refusal.status.as_u16()),
+        reason: Some(cut(&refusal.message, TEXT_BYTES_MAX)),
+        ..record_of(route, head)
+    };
+    log.record_refusal(&record, proven.filter(|caller| !caller.is_anonymous()).map(|caller| caller.name()));
+}
+
+fn record_of(route: &Route, head: &Parts) -> AuditRecord {
+    let forwarded_for = head.headers.get_all("x-forwarded-for").iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
+    // Proxies append, so the end is what can be trusted.
+    let forwarded_for = forwarded_for.collect::<Vec<_>>().join(", ");
+    let forwarded_for = &forwarded_for[forwarded_for.ceil_char_boundary(forwarded_for.len().saturating_sub(TEXT_BYTES_MAX))..];
+    let mut record = AuditRecord {
+        address: address(head),
+        forwarded_for: Some(forwarded_for.to_owned()).filter(|text| !text.is_empty()),
+        route: format!("{} {}", head.method, cut(head.uri.path(), TEXT_BYTES_MAX)),
+        ..AuditRecord::default()
+    };
+    add_parameters(&mut record, route, query_of(head).unwrap_or_default().as_bytes());
+    record
+}
+
+/// The values of a repeated name are joined by line breaks.
+fn add_parameters(record: &mut AuditRecord, route: &Route, encoded: &[u8]) {
+    // The query of a delete often holds the very text that must be gone.
+    let is_recorded = |name: &&'static str| *name != "query" || route.needs != Needs::Tenant(Scope::Delete);
+    for (name, value) in form_urlencoded::parse(encoded) {
+        let Some(name) = PARAMETERS.into_iter().find(|known| *known == name).filter(is_recorded) else { continue };
+        let value = if name == "store" { without_credentials(&value).to_string().into() } else { value };
+        let text = record.parameters.entry(name).or_default();
+        if text.len() < PARAMETER_BYTES_MAX {
+            text.push_str(if text.is_empty() { "" } else { "\n" });
+            text.push_str(&cut(&value, PARAMETER_BYTES_MAX - text.len()));
+        }
+    }
+}
+
+fn cut(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max { text.to_owned() } else { format!("{}…", &text[..text.floor_char_boundary(bytes_max)]) }
+}
+
+/// Appends to `file`, or else to standard error, whatever the log level is. The file is opened for each write, so it can be rotated.
+///
+/// # Errors
+/// When the file cannot be opened now.
+pub(crate) fn sink(file: Option<&Path>) -> io::Result<AuditSink> {
+    let Some(path) = file.map(Path::to_owned) else { return Ok(Arc::new(|lines, _| io::stderr().write_all(lines))) };
+    open(&path)?;
+    Ok(Arc::new(move |lines, is_durable| append(&path, lines, is_durable)))
+}
+
+#[allow(clippy::disallowed_methods, reason = "this is the real audit file")]
+fn open(path: &Path) -> io::Result<File> {
+    OpenOptions::new().create(true).append(true).mode(0o640).open(path)
+}
+
+fn append(path: &Path, lines: &[u8], is_durable: bool) -> io::Result<()> {
+    let mut file = open(path)?;
+    let before = file.metadata()?;
+    // Half a line, as a full disk leaves it, would spoil the next one.
+    file.write_all(lines).inspect_err(|_| _ = file.set_len(before.len()))?;
+    // A pipe or a terminal cannot be synced.
+    if is_durable && before.is_file() { file.sync_data() } else { Ok(()) }
+}
