@@ -42,7 +42,7 @@ pub use numbered::{Numbered, NumberedError};
 pub use object_name::{NotAnObjectName, ObjectName, Origin, TableId};
 pub use object_store::{ObjectMeta, ObjectStore, RestingStore, StoreError};
 pub use operation::Operation;
-pub use remote::{RemoteAnswer, RemoteFailure, RemoteProblem, RequestMetrics};
+pub use remote::{Endpoint, RemoteAnswer, RemoteFailure, RemoteProblem, RequestMetrics};
 pub use resilient::Resilient;
 pub use table_file::{IndexName, ManifestName, TableFile};
 pub use table_index::{IndexError, IndexSelection, KeptStreams, OpenIndex, RowRead, TableIndex};

@@ -196,7 +196,7 @@ mod tests {
         let not_implemented = Fault::Answer(|name| {
             let answer = Some(RemoteAnswer { status: 501, code: None, message: None, request_id: None, retry_after: None });
             let (object, problem) = (name.to_owned(), RemoteProblem::Refused);
-            StoreError::Remote(Box::new(RemoteFailure { operation: "PutObject", object, problem, answer, source: None }))
+            StoreError::Remote(Box::new(RemoteFailure { operation: "PutObject", object, problem, endpoint: None, answer, source: None }))
         });
         let store = faulty(Arc::new(MemoryStore::new()));
         store.inject(not_implemented.on(Operation::PutIfAbsent));

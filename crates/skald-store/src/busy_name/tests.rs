@@ -19,7 +19,14 @@ use std::sync::Arc;
 fn too_many_requests(name: &str) -> StoreError {
     let answer = Some(RemoteAnswer { status: 429, code: None, message: None, request_id: None, retry_after: None });
     let problem = RemoteProblem::Throttled;
-    StoreError::Remote(Box::new(RemoteFailure { operation: "Request", object: name.to_owned(), problem, answer, source: None }))
+    StoreError::Remote(Box::new(RemoteFailure {
+        operation: "Request",
+        object: name.to_owned(),
+        problem,
+        endpoint: None,
+        answer,
+        source: None,
+    }))
 }
 
 /// The strictest reading of the limit: a write takes a while, and keeps its name busy even if its condition fails.

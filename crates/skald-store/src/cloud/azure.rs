@@ -6,7 +6,7 @@ use super::setup::{CloudSetup, SetupError, service};
 use crate::bucket::Environment;
 use crate::remote::metrics::Prices;
 use crate::remote::reason::Reason;
-use crate::{RemoteAnswer, RemoteProblem};
+use crate::{Endpoint, RemoteAnswer, RemoteProblem};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Request};
 use skald_config::{AzureConfig, BucketKind, BucketUrl, StorageConfig};
@@ -17,16 +17,20 @@ const REQUEST_ID: &str = "x-ms-request-id";
 
 pub(crate) fn setup(url: &BucketUrl, storage: &StorageConfig, environment: &Environment) -> Result<CloudSetup, SetupError> {
     let config = &storage.azure;
-    let account = match (&config.account, environment.first(&ACCOUNT_VARIABLES)) {
-        (Some(account), _) => account.as_str(),
-        (None, Some((_, account))) if AzureConfig::is_account(account) => account,
+    let (account_origin, account) = match (&config.account, environment.first(&ACCOUNT_VARIABLES)) {
+        (Some(account), _) => ("storage.azure.account", account.as_str()),
+        (None, Some((name, account))) if AzureConfig::is_account(account) => (name, account),
         (None, Some((name, _))) => return Err(SetupError::Variable { name, rule: AzureConfig::ACCOUNT_RULE }),
         (None, None) => return Err(SetupError::NoAccount),
     };
-    let endpoint = config.endpoint.clone().unwrap_or_else(|| format!("https://{account}.blob.core.windows.net"));
+    let (origin, endpoint) = match &config.endpoint {
+        Some(endpoint) => (BucketKind::Azure.endpoint_key(), endpoint.clone()),
+        None => (account_origin, format!("https://{account}.blob.core.windows.net")),
+    };
     let builder = opendal::services::Azblob::default().endpoint(endpoint.trim_end_matches('/')).container(&url.bucket);
     Ok(CloudSetup {
         service: service(builder.skip_signature())?,
+        endpoint: Endpoint::of(&endpoint, origin),
         dialect: &AzureDialect,
         source: microsoft::choose(account, environment, storage.metadata_service)?,
         may_ask_metadata: storage.metadata_service,
@@ -39,10 +43,6 @@ pub(crate) fn setup(url: &BucketUrl, storage: &StorageConfig, environment: &Envi
 struct AzureDialect;
 
 impl Dialect for AzureDialect {
-    fn kind(&self) -> BucketKind {
-        BucketKind::Azure
-    }
-
     fn request_name(&self, call: &Call) -> &'static str {
         match call {
             Call::Put { .. } => "PutBlob",
@@ -62,7 +62,7 @@ impl Dialect for AzureDialect {
 
     fn check_success(&self, call: &Call, headers: &HeaderMap, body: &[u8]) -> Result<(), RemoteProblem> {
         if !headers.contains_key(REQUEST_ID) {
-            return Err(self.not_a_store());
+            return Err(RemoteProblem::NotAStore);
         }
         let is_cut_off = matches!(call, Call::List) && !body.trim_ascii_end().ends_with(b"</EnumerationResults>");
         if is_cut_off { Err(RemoteProblem::Broken) } else { Ok(()) }

@@ -5,7 +5,6 @@ use crate::remote::reason::Reason;
 use crate::{RemoteAnswer, RemoteProblem};
 use bytes::Bytes;
 use http::{HeaderMap, Request};
-use skald_config::BucketKind;
 use std::ops::Range;
 
 /// What a request is meant to do.
@@ -48,8 +47,6 @@ pub(super) struct ErrorText {
 }
 
 pub(super) trait Dialect: Send + Sync {
-    fn kind(&self) -> BucketKind;
-
     /// The name of the request in errors and metrics.
     fn request_name(&self, call: &Call) -> &'static str;
 
@@ -63,10 +60,6 @@ pub(super) trait Dialect: Send + Sync {
 
     /// Classifies an error response by the store's own codes. `None` leaves it to the status.
     fn classify(&self, call: &Call, answer: &RemoteAnswer) -> Option<Reason>;
-
-    fn not_a_store(&self) -> RemoteProblem {
-        RemoteProblem::NotAStore { setting: self.kind().endpoint_key() }
-    }
 }
 
 /// Classifies an error response. `origin` says where the credentials came from.
@@ -76,7 +69,7 @@ pub(super) fn classify(dialect: &dyn Dialect, call: &Call, answer: RemoteAnswer,
     }
     let problem = match answer.status {
         416 if matches!(call, Call::Get(_)) => return Reason::OutOfRange,
-        300..=399 | 404 => dialect.not_a_store(),
+        300..=399 | 404 => RemoteProblem::NotAStore,
         401 | 403 => RemoteProblem::CredentialsRefused { origin },
         408 => RemoteProblem::Timeout,
         429 => RemoteProblem::Throttled,

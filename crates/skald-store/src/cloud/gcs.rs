@@ -6,7 +6,7 @@ use super::setup::{CloudSetup, SetupError, service, url_in};
 use crate::bucket::Environment;
 use crate::remote::metrics::Prices;
 use crate::remote::reason::Reason;
-use crate::{RemoteAnswer, RemoteProblem};
+use crate::{Endpoint, RemoteAnswer, RemoteProblem};
 use bytes::Bytes;
 use http::{HeaderMap, Request};
 use serde::Deserialize;
@@ -25,10 +25,19 @@ pub(crate) fn setup(
     disk: &dyn Disk,
 ) -> Result<CloudSetup, SetupError> {
     let (config, emulator) = (&storage.gcs, url_in(environment, google::EMULATOR)?);
-    let endpoint = config.endpoint.as_deref().or(emulator.as_deref()).unwrap_or(ENDPOINT);
+    let (origin, endpoint) = match (config.endpoint.as_deref(), emulator.as_deref()) {
+        (Some(endpoint), _) => (BucketKind::Gcs.endpoint_key(), endpoint),
+        (None, Some(emulator)) => (google::EMULATOR, emulator),
+        (None, None) => ("storage.url", ENDPOINT),
+    };
+    // OpenDAL's builder reads all variables of the process, and panics at such a one.
+    if let Some(name) = environment.first_not_unicode() {
+        return Err(SetupError::NotUnicode { name: name.to_owned() });
+    }
     let builder = opendal::services::Gcs::default().endpoint(endpoint.trim_end_matches('/')).bucket(&url.bucket);
     Ok(CloudSetup {
         service: service(builder.skip_signature().disable_config_load().disable_vm_metadata())?,
+        endpoint: Endpoint::of(endpoint, origin),
         dialect: &GcsDialect,
         source: google::choose(environment, disk, storage.metadata_service)?,
         may_ask_metadata: storage.metadata_service,
@@ -41,10 +50,6 @@ pub(crate) fn setup(
 struct GcsDialect;
 
 impl Dialect for GcsDialect {
-    fn kind(&self) -> BucketKind {
-        BucketKind::Gcs
-    }
-
     fn request_name(&self, call: &Call) -> &'static str {
         match call {
             Call::Put { .. } => "InsertObject",
@@ -71,13 +76,13 @@ impl Dialect for GcsDialect {
             Call::Put { .. } => "storage#object",
             // OpenDAL takes any JSON object for an empty listing.
             Call::List => "storage#objects",
-            Call::Delete if body.trim_ascii_start().starts_with(b"<") => return Err(self.not_a_store()),
+            Call::Delete if body.trim_ascii_start().starts_with(b"<") => return Err(RemoteProblem::NotAStore),
             Call::Get(_) | Call::Delete => return Ok(()),
         };
         match serde_json::from_slice::<Resource>(body) {
             Ok(resource) if resource.kind == want => Ok(()),
             Err(error) if error.is_eof() => Err(RemoteProblem::Broken),
-            _ => Err(self.not_a_store()),
+            _ => Err(RemoteProblem::NotAStore),
         }
     }
 

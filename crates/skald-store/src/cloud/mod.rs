@@ -23,7 +23,7 @@ use crate::bucket::Environment;
 use crate::name::{NAME_LEN_MAX, check_name, check_prefix};
 use crate::remote::ranges::{self, FetchedRange};
 use crate::remote::reason::Reason;
-use crate::{ObjectMeta, ObjectStore, RemoteProblem, RequestMetrics, StoreError};
+use crate::{Endpoint, ObjectMeta, ObjectStore, RemoteProblem, RequestMetrics, StoreError};
 use async_trait::async_trait;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -46,6 +46,7 @@ const DELETES_AT_A_TIME: usize = 16;
 /// A bucket or container, or a folder in it, as an object store.
 pub(crate) struct CloudStore {
     url: BucketUrl,
+    endpoint: Option<Endpoint>,
     /// Used without an `Operator`, which would trim the blanks around a name.
     service: Servicer,
     connection: Arc<Connection>,
@@ -60,11 +61,11 @@ impl CloudStore {
         seams: &Seams,
         metrics: RequestMetrics,
     ) -> Result<Self, SetupError> {
-        let CloudSetup { service, dialect, source, may_ask_metadata, request_timeout, connect_timeout, prices } = setup;
+        let CloudSetup { service, endpoint, dialect, source, may_ask_metadata, request_timeout, connect_timeout, prices } = setup;
         let http = setup::http_client(connect_timeout, environment)?;
         let credentials = Credentials::new(source, may_ask_metadata, http.clone(), environment, seams);
         let connection = Connection { http, dialect, credentials, request_timeout, prices, clock: seams.clock.clone(), metrics };
-        Ok(CloudStore { url, service, connection: Arc::new(connection), spawner: seams.spawner.clone() })
+        Ok(CloudStore { url, endpoint, service, connection: Arc::new(connection), spawner: seams.spawner.clone() })
     }
 
     fn key(&self, name: &str) -> Result<String, StoreError> {
@@ -73,7 +74,7 @@ impl CloudStore {
     }
 
     fn failure(&self, call: &Call, name: &str, reason: Reason) -> StoreError {
-        reason.into_error(self.connection.dialect.request_name(call), &self.url, name)
+        reason.into_error(self.connection.dialect.request_name(call), &self.url, self.endpoint.as_ref(), name)
     }
 
     async fn write(&self, name: &str, bytes: Bytes, if_absent: bool) -> Result<(), StoreError> {
@@ -109,7 +110,7 @@ impl CloudStore {
     /// A 404 that does not say what is missing may be a proxy's, or be about the bucket. It is believed only if a listing lacks `key` too.
     async fn explain_bare_404(&self, key: &str, reason: Reason) -> Reason {
         match &reason {
-            Reason::Problem { problem: RemoteProblem::NotAStore { .. }, answer: Some(answer), .. } if answer.status == 404 => {
+            Reason::Problem { problem: RemoteProblem::NotAStore, answer: Some(answer), .. } if answer.status == 404 => {
                 match self.entries(key, false).await {
                     Ok(entries) if entries.iter().any(|entry| entry.path() == key) => reason,
                     Ok(_) => Reason::NotFound,

@@ -2,6 +2,7 @@
 
 use super::credentials::CredentialSource;
 use super::dialect::Dialect;
+use crate::Endpoint;
 use crate::bucket::Environment;
 use crate::remote::metrics::Prices;
 use opendal::raw::Servicer;
@@ -14,6 +15,7 @@ use std::time::Duration;
 /// What the settings and the environment say about a bucket of one cloud.
 pub(crate) struct CloudSetup {
     pub(super) service: Servicer,
+    pub(super) endpoint: Option<Endpoint>,
     pub(super) dialect: &'static dyn Dialect,
     pub(super) source: CredentialSource,
     pub(super) may_ask_metadata: bool,
@@ -31,6 +33,8 @@ pub enum SetupError {
     NoCredentials { variables: &'static str },
     #[error("{name} {rule}")]
     Variable { name: &'static str, rule: &'static str },
+    #[error("the environment variable {name:?} is not UTF-8, which the client for Google Cloud Storage cannot work with: unset it")]
+    NotUnicode { name: String },
     #[error("make a client for the object store")]
     Client(#[source] Box<dyn Error + Send + Sync>),
 }

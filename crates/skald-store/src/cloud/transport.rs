@@ -154,9 +154,8 @@ impl HttpTransport for CallTransport {
     }
 }
 
-/// Sends a request. An error names the host, but not the URL, which may hold a signature.
+/// Sends a request. An error does not quote the URL, which may hold a signature.
 pub(super) async fn execute(http: &reqwest::Client, request: Request<Bytes>) -> Result<reqwest::Response, Reason> {
-    let host = request.uri().host().unwrap_or_default().to_owned();
     let failed = |error: reqwest::Error| {
         let error = error.without_url();
         let problem = match &error {
@@ -165,7 +164,7 @@ pub(super) async fn execute(http: &reqwest::Client, request: Request<Bytes>) -> 
             error if error.is_timeout() => RemoteProblem::Timeout,
             _ => RemoteProblem::Unreachable,
         };
-        Reason::caused_by(problem, format!("{host}: {}", innermost(&error)))
+        Reason::caused_by(problem, innermost(&error))
     };
     http.execute(request.try_into().map_err(failed)?).await.map_err(failed)
 }

@@ -267,7 +267,14 @@ fn a_store_that_refuses_and_an_object_that_is_none_of_ours_end_the_start() {
     }
     let denied = |object: &str| {
         let (object, problem) = (object.to_owned(), RemoteProblem::Denied);
-        StoreError::Remote(Box::new(RemoteFailure { operation: "ListObjectsV2", object, problem, answer: None, source: None }))
+        StoreError::Remote(Box::new(RemoteFailure {
+            operation: "ListObjectsV2",
+            object,
+            problem,
+            endpoint: None,
+            answer: None,
+            source: None,
+        }))
     };
     let world = SimWorld::new(1);
     let store = FaultyStore::new(memory, world.clock.clone(), world.random.clone());

@@ -1,3 +1,4 @@
+use super::Endpoint;
 use skald_model::ErrorKind;
 use std::error::Error;
 use std::fmt;
@@ -5,13 +6,15 @@ use std::time::Duration;
 
 /// A failed request to a remote store.
 #[derive(Debug, thiserror::Error)]
-#[error("{operation} of '{object}': {problem}{}", Behind(.answer))]
+#[error("{operation} of '{object}': {problem}{}{}", Place(.problem, .endpoint), Behind(.answer))]
 pub struct RemoteFailure {
     /// The store's name for the request, such as `PutObject`.
     pub operation: &'static str,
     /// The target, including the bucket: `s3://bucket/prefix/name`.
     pub object: String,
     pub problem: RemoteProblem,
+    /// Where the request went.
+    pub endpoint: Option<Endpoint>,
     /// The store's response, if there was one.
     pub answer: Option<RemoteAnswer>,
     /// Cause, when there was no answer.
@@ -41,8 +44,8 @@ pub enum RemoteProblem {
     #[error("the answer is incomplete")]
     Broken,
     /// Something else answered, such as a proxy.
-    #[error("the answer is not one of an object store: check {setting} and any proxy in front of it")]
-    NotAStore { setting: &'static str },
+    #[error("the answer is not one of an object store")]
+    NotAStore,
     /// The credentials provider did not respond.
     #[error("cannot get credentials")]
     CredentialsUnavailable,
@@ -101,7 +104,7 @@ impl RemoteProblem {
             | Self::Unreachable
             | Self::Failed
             | Self::Broken
-            | Self::NotAStore { .. }
+            | Self::NotAStore
             | Self::CredentialsUnavailable => ErrorKind::Unavailable,
             Self::UntrustedCertificate { .. }
             | Self::NoCredentials { .. }
@@ -123,7 +126,7 @@ impl RemoteProblem {
     /// Whether the request certainly had no effect and never will.
     pub fn is_undone(&self) -> bool {
         match self {
-            Self::Timeout | Self::Unreachable | Self::Failed | Self::Broken | Self::NotAStore { .. } => false,
+            Self::Timeout | Self::Unreachable | Self::Failed | Self::Broken | Self::NotAStore => false,
             Self::Conflict | Self::Throttled | Self::CredentialsUnavailable => true,
             Self::UntrustedCertificate { .. }
             | Self::NoCredentials { .. }
@@ -146,7 +149,7 @@ impl RemoteProblem {
             Self::Unreachable => "unreachable",
             Self::Failed => "failed",
             Self::Broken => "broken",
-            Self::NotAStore { .. } => "not_a_store",
+            Self::NotAStore => "not_a_store",
             Self::CredentialsUnavailable | Self::NoCredentials { .. } => "no_credentials",
             Self::UnknownAccessKey | Self::WrongSecretKey | Self::CredentialsRefused { .. } | Self::Denied => "denied",
             Self::UntrustedCertificate { .. } => "untrusted_certificate",
@@ -169,6 +172,22 @@ impl fmt::Display for RemoteAnswer {
         match &self.request_id {
             Some(id) => write!(f, ", request {id}"),
             None => Ok(()),
+        }
+    }
+}
+
+/// Displays the endpoint, if a wrong one could be the cause.
+struct Place<'a>(&'a RemoteProblem, &'a Option<Endpoint>);
+
+impl fmt::Display for Place<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(Endpoint { address, origin }) = self.1 else { return Ok(()) };
+        match self.0 {
+            RemoteProblem::NotAStore => write!(f, ": check {origin} ({address}) and any proxy in front of it"),
+            RemoteProblem::Unreachable | RemoteProblem::Timeout | RemoteProblem::UntrustedCertificate { .. } => {
+                write!(f, " ({address}, from {origin})")
+            }
+            _ => Ok(()),
         }
     }
 }

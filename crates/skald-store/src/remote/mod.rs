@@ -1,5 +1,6 @@
 //! What the backends for buckets share: errors, metrics and the planning of range requests.
 
+mod endpoint;
 mod failure;
 pub(crate) mod metrics;
 pub(crate) mod ranges;
@@ -7,6 +8,7 @@ pub(crate) mod reason;
 #[cfg(test)]
 pub(crate) mod scripted;
 
+pub use endpoint::Endpoint;
 pub use failure::{RemoteAnswer, RemoteFailure, RemoteProblem};
 pub use metrics::RequestMetrics;
 

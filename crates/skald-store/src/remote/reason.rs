@@ -1,6 +1,6 @@
 //! Why a request failed, before it is known for which object.
 
-use super::{RemoteAnswer, RemoteFailure, RemoteProblem};
+use super::{Endpoint, RemoteAnswer, RemoteFailure, RemoteProblem};
 use crate::StoreError;
 use skald_config::BucketUrl;
 use skald_model::causes;
@@ -37,14 +37,21 @@ impl Reason {
     }
 
     /// The error of the request `operation` for the object `name` of the bucket at `url`.
-    pub(crate) fn into_error(self, operation: &'static str, url: &BucketUrl, name: &str) -> StoreError {
+    pub(crate) fn into_error(self, operation: &'static str, url: &BucketUrl, endpoint: Option<&Endpoint>, name: &str) -> StoreError {
         let (problem, answer, source) = match self {
             Self::NotFound => return StoreError::NotFound(name.to_owned()),
             Self::Exists => return StoreError::AlreadyExists(name.to_owned()),
             Self::OutOfRange => (RemoteProblem::Refused, None, None),
             Self::Problem { problem, answer, source } => (problem, answer.map(|answer| *answer), source),
         };
-        StoreError::Remote(Box::new(RemoteFailure { operation, object: url.object(name), problem, answer, source }))
+        StoreError::Remote(Box::new(RemoteFailure {
+            operation,
+            object: url.object(name),
+            problem,
+            endpoint: endpoint.cloned(),
+            answer,
+            source,
+        }))
     }
 
     /// A short name for metrics.

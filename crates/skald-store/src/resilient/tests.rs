@@ -83,6 +83,7 @@ fn refused(name: &str, problem: RemoteProblem, retry_after: Option<Duration>) ->
         operation: "Request",
         object: name.to_owned(),
         problem,
+        endpoint: None,
         answer: Some(answer),
         source: None,
     }))

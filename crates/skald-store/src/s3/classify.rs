@@ -6,7 +6,6 @@ use crate::{RemoteAnswer, RemoteProblem};
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
-use skald_config::BucketKind;
 use skald_model::causes;
 use std::error::Error;
 use std::time::Duration;
@@ -67,7 +66,7 @@ pub(super) fn of_answer(answer: RemoteAnswer, region: Option<&str>) -> Reason {
         (404, "NoSuchKey") => return Reason::NotFound,
         // S3 sends an error code for all our requests, so this came from a proxy or another server. The SDK reports an empty body as
         // "NotFound".
-        (404, "NotFound" | "") => RemoteProblem::NotAStore { setting: BucketKind::S3.endpoint_key() },
+        (404, "NotFound" | "") => RemoteProblem::NotAStore,
         (412, _) => return Reason::Exists,
         (416, _) => return Reason::OutOfRange,
         (409, "ConditionalRequestConflict" | "OperationAborted" | "") => RemoteProblem::Conflict,

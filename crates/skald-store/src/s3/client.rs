@@ -1,5 +1,6 @@
 //! The SDK's client, with our clock and our TLS.
 
+use super::seen_endpoint::SeenEndpoint;
 use super::trust::{BundleError, tls_context};
 use aws_config::ecs::EcsCredentialsProvider;
 use aws_config::environment::{EnvironmentVariableCredentialsProvider, EnvironmentVariableRegionProvider};
@@ -21,7 +22,7 @@ use aws_smithy_http_client::tls::{Provider, TlsContext, rustls_provider::CryptoM
 use aws_smithy_http_client::{Builder as HttpBuilder, Connector};
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
 use futures::FutureExt;
-use skald_config::S3Config;
+use skald_config::{BucketKind, S3Config};
 use skald_model::ErrorKind;
 use skald_model::seam::Clock;
 use std::fmt;
@@ -81,6 +82,7 @@ pub enum Credentials {
 /// A client and whether it talks over TLS.
 pub(super) struct Connected {
     pub(super) client: Client,
+    pub(super) endpoint: SeenEndpoint,
     pub(super) is_tls: bool,
     /// Whether to send checksums that S3 does not require. Some servers do not support them.
     pub(super) sends_checksums: bool,
@@ -103,7 +105,7 @@ pub(super) async fn connect(config: &S3Config, credentials: Credentials, clock: 
         .retry_config(RetryConfig::disabled())
         .stalled_stream_protection(StalledStreamProtectionConfig::enabled().grace_period(STALL_MAX).build())
         .response_checksum_validation(ResponseChecksumValidation::WhenRequired);
-    let endpoint = config.endpoint.clone().or_else(|| ENDPOINT_VARIABLES.into_iter().find_map(variable));
+    let (origin, endpoint) = custom_endpoint(config, variable).unzip();
     let avoids_metadata = matches!(credentials, Credentials::FoundWithoutMetadata);
     let mut region = config.region.clone().map(Region::new);
     // Instance metadata is irrelevant to a custom endpoint.
@@ -145,7 +147,29 @@ pub(super) async fn connect(config: &S3Config, credentials: Credentials, clock: 
         builder = builder.http_client(HttpBuilder::new().build_http());
     }
     let sends_checksums = shared.request_checksum_calculation() != Some(RequestChecksumCalculation::WhenRequired);
-    Ok(Connected { client: Client::from_conf(builder.build()), is_tls, sends_checksums, asks_machine })
+    let endpoint = SeenEndpoint::new(origin.unwrap_or_else(|| match shared.endpoint_url() {
+        Some(_) => "endpoint_url in the AWS profile",
+        None => region_origin(config, variable),
+    }));
+    Ok(Connected {
+        client: Client::from_conf(builder.interceptor(endpoint.clone()).build()),
+        endpoint,
+        is_tls,
+        sends_checksums,
+        asks_machine,
+    })
+}
+
+/// The setting or variable that names an endpoint, and its value.
+fn custom_endpoint(config: &S3Config, variable: impl Fn(&str) -> Option<String>) -> Option<(&'static str, String)> {
+    let configured = config.endpoint.clone().map(|url| (BucketKind::S3.endpoint_key(), url));
+    configured.or_else(|| ENDPOINT_VARIABLES.into_iter().find_map(|name| Some((name, variable(name)?))))
+}
+
+/// What names the region, from which the SDK derives Amazon's endpoint.
+fn region_origin(config: &S3Config, variable: impl Fn(&str) -> Option<String>) -> &'static str {
+    let of_variables = || ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter().find(|name| variable(name).is_some());
+    config.region.as_ref().map(|_| "storage.s3.region").or_else(of_variables).unwrap_or("the AWS profile or this machine's region")
 }
 
 /// The SDK's default chain without its last link, the instance metadata service. A profile cannot name that either.
@@ -212,6 +236,22 @@ impl AsyncSleep for SdkTime {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_endpoint_is_blamed_on_what_gave_it() {
+        let origin = |config: &S3Config, set: &[&str]| {
+            let variable = |name: &str| set.contains(&name).then(String::new);
+            custom_endpoint(config, variable).map_or_else(|| region_origin(config, variable), |(origin, _)| origin)
+        };
+        let mut config = S3Config::default();
+        assert_eq!(origin(&config, &["AWS_REGION"]), "AWS_REGION");
+        config.region = Some("eu-test-1".to_owned());
+        assert_eq!(origin(&config, &["AWS_REGION"]), "storage.s3.region");
+        assert_eq!(origin(&config, &["AWS_ENDPOINT_URL"]), "AWS_ENDPOINT_URL");
+        assert_eq!(origin(&config, &ENDPOINT_VARIABLES), "AWS_ENDPOINT_URL_S3");
+        config.endpoint = Some("http://s3".to_owned());
+        assert_eq!(origin(&config, &ENDPOINT_VARIABLES), "storage.s3.endpoint");
+    }
 
     #[test]
     fn a_proxy_is_taken_from_the_environment_for_tls_alone() {

@@ -11,6 +11,7 @@
 mod classify;
 mod client;
 mod requests;
+mod seen_endpoint;
 mod trust;
 mod upload;
 mod whole_list;

@@ -2,6 +2,7 @@
 
 use super::classify::{of_answer, reason};
 use super::client::Connected;
+use super::seen_endpoint::SeenEndpoint;
 use super::whole_list::WholeList;
 use crate::name::check_name;
 use crate::remote::MACHINE_STARTS;
@@ -69,6 +70,7 @@ impl Operation {
 pub(super) struct Requests {
     client: Client,
     url: BucketUrl,
+    endpoint: SeenEndpoint,
     signs_bodies: bool,
     checksum: Option<ChecksumAlgorithm>,
     /// These three go with the request that creates an object. The parts of a multipart upload inherit them.
@@ -88,6 +90,7 @@ impl Requests {
         Requests {
             client: connected.client,
             url,
+            endpoint: connected.endpoint,
             // TLS already protects the body in transit, so hashing it again is wasted work.
             signs_bodies: !connected.is_tls,
             checksum: connected.sends_checksums.then_some(ChecksumAlgorithm::Crc32),
@@ -281,7 +284,7 @@ impl Requests {
         {
             *problem = RemoteProblem::CredentialsUnavailable;
         }
-        reason.into_error(operation.name(), &self.url, name)
+        reason.into_error(operation.name(), &self.url, self.endpoint.get(), name)
     }
 }
 

@@ -88,18 +88,24 @@ fn refusals_tell_again_from_never() {
     check(refusal("403 Forbidden", "InvalidAccessKeyId"), P::UnknownAccessKey, never);
     check(refusal("403 Forbidden", "SignatureDoesNotMatch"), P::WrongSecretKey, never);
     check(refusal("404 Not Found", "NoSuchBucket"), P::NoBucket, never);
-    check(
-        answer("404 Not Found", "content-type: text/html\r\n", "<html>no such page</html>"),
-        P::NotAStore { setting: "storage.s3.endpoint" },
-        again,
-    );
-    check(answer("404 Not Found", "", ""), P::NotAStore { setting: "storage.s3.endpoint" }, again);
+    check(answer("404 Not Found", "content-type: text/html\r\n", "<html>no such page</html>"), P::NotAStore, again);
+    check(answer("404 Not Found", "", ""), P::NotAStore, again);
     check(refusal("501 Not Implemented", "NotImplemented"), P::Refused, never);
     check(refusal("400 Bad Request", "InvalidRequest"), P::Refused, never);
     check(refusal("301 Moved Permanently", "PermanentRedirect"), P::WrongRegion(None), never);
     let elsewhere =
         answer("400 Bad Request", "x-amz-bucket-region: us-west-2\r\n", "<Error><Code>AuthorizationHeaderMalformed</Code></Error>");
     check(elsewhere, P::WrongRegion(Some("us-west-2".into())), never);
+}
+
+#[test]
+fn a_failed_connection_names_the_address_and_its_setting() {
+    let server = Scripted::start(|_| Some(Vec::new()));
+    let want = format!("no connection to the store ({}, from storage.s3.endpoint)", server.address.trim_start_matches("http://"));
+    with_store(&server, async |world| {
+        let failure = remote(world.store.list("").await).to_string();
+        assert!(failure.ends_with(&want), "{failure}");
+    });
 }
 
 #[test]

@@ -67,7 +67,7 @@ impl TokenIo {
             return Err(TokenFailure::Unusable(format!("it needs the metadata service at {host}, and storage.metadata_service is off")));
         }
         let unavailable = |reason| match reason {
-            Reason::Problem { source: Some(cause), .. } => TokenFailure::Unavailable(cause.to_string()),
+            Reason::Problem { source: Some(cause), .. } => TokenFailure::Unavailable(format!("{host}: {cause}")),
             _ => TokenFailure::Unavailable(format!("no answer from {host}")),
         };
         let mut response = execute(&self.http, request).await.map_err(unavailable)?;

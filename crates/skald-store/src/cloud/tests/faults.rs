@@ -21,10 +21,6 @@ async fn answering(kind: BucketKind, answered: Option<Vec<u8>>) -> (Arc<dyn Obje
     (Setting::new(kind, &server.address).store().await, server)
 }
 
-fn not_a_store(kind: BucketKind) -> RemoteProblem {
-    P::NotAStore { setting: kind.endpoint_key() }
-}
-
 #[tokio::test]
 async fn a_put_is_one_request_with_its_checksum_and_its_condition() {
     for kind in CLOUDS {
@@ -94,14 +90,14 @@ async fn a_page_of_a_proxy_is_never_taken_for_the_stores_answer() {
         ] {
             let (store, _server) = answering(kind, answer(status, headers, body)).await;
             for failure in [remote(store.put("a", x()).await), remote(store.list("").await), remote(store.delete("a").await)] {
-                assert_eq!(failure.problem, not_a_store(kind), "{status} {body}");
+                assert_eq!(failure.problem, P::NotAStore, "{status} {body}");
                 assert!(failure.to_string().contains(kind.endpoint_key()), "{failure}");
             }
             assert!(remote(store.get_range("a", 0..1).await).problem.may_pass());
         }
     }
     let (store, _server) = answering(Gcs, ok("{}")).await;
-    assert_eq!(remote(store.list("").await).problem, not_a_store(Gcs));
+    assert_eq!(remote(store.list("").await).problem, P::NotAStore);
 }
 
 #[tokio::test]
@@ -114,8 +110,8 @@ async fn a_bare_404_is_believed_only_if_a_listing_lacks_the_object() {
         let store = Setting::new(kind, &server.address).store().await;
         assert!(matches!(store.get_range("the", 0..1).await, Err(StoreError::NotFound(_))));
         store.delete("the").await.unwrap();
-        assert_eq!(remote(store.get_range("there", 0..1).await).problem, not_a_store(kind));
-        assert_eq!(remote(store.delete("there").await).problem, not_a_store(kind));
+        assert_eq!(remote(store.get_range("there", 0..1).await).problem, P::NotAStore);
+        assert_eq!(remote(store.delete("there").await).problem, P::NotAStore);
     }
 }
 
@@ -228,5 +224,21 @@ async fn no_error_shows_a_signature() {
             assert!(text.contains(shown) && !text.contains("S3CRET"), "{text}");
         }
         assert!(server.requests().iter().all(|request| request.line.contains("sv=1&sig=S3CRET%2B ")));
+    }
+}
+
+#[tokio::test]
+async fn a_failed_connection_names_the_address_and_what_gave_it() {
+    let server = Scripted::start(|_| Some(Vec::new()));
+    let mut emulated = Setting::new(Gcs, &server.address);
+    emulated.config.gcs.endpoint = None;
+    for (setting, origin) in [
+        (emulated, "STORAGE_EMULATOR_HOST"),
+        (Setting::new(Gcs, &server.address), "storage.gcs.endpoint"),
+        (Setting::new(Azure, &format!("{}/account", server.address)), "storage.azure.endpoint"),
+    ] {
+        let failure = remote(setting.store().await.list("").await).to_string();
+        let want = format!("no connection to the store ({}, from {origin})", server.address.trim_start_matches("http://"));
+        assert!(failure.ends_with(&want), "{failure}");
     }
 }
