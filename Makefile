@@ -45,12 +45,12 @@ check: ## Format, clippy with warnings denied, docs, dependency policy, Python s
 	scripts/python-lint.sh
 	scripts/workflow-lint.sh
 
-test: ## Run all tests: unit, property, golden, fault, end-to-end, package and chart. Installs servers for S3, GCS and Azure, etcd and exporters into .tools.
+test: ## Run all tests: unit, property, golden, fault, end-to-end, package and chart. Installs servers for S3, GCS, Azure and OIDC, etcd, exporters and Chromium into .tools.
 	scripts/s3-server.sh > /dev/null
 	scripts/otlp-exporter.sh > /dev/null
 	scripts/log-senders.sh > /dev/null
 	@# A test that needs one of these reports why it is missing.
-	-@for tool in gcs-server azure-server etcd alertmanager prometheus; do scripts/$$tool.sh > /dev/null; done
+	-@for tool in gcs-server azure-server etcd alertmanager prometheus oidc-provider chromium; do scripts/$$tool.sh > /dev/null; done
 	@mkdir -p $(dir $(SKIPPED)) && : > $(SKIPPED)
 	SKALD_SKIPPED=$(SKIPPED) $(CARGO) test --workspace --all-targets
 	$(CARGO) test --workspace --doc --quiet
