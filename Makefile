@@ -6,7 +6,7 @@ CARGO ?= cargo
 CLUSTER := --bin skald $(addprefix --bin skald-,distributor ingester querier compactor ruler)
 SKIPPED := $(abspath $(or $(CARGO_TARGET_DIR),target))/skipped-tests
 
-.PHONY: help run run-agent cluster chaos check test sim kubernetes fuzz props bench yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
+.PHONY: help run run-agent cluster chaos check test sim kubernetes fuzz props bench bench-access yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
 
 help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -73,6 +73,10 @@ props: ## Run the property tests with many more cases (CASES=n).
 
 bench: ## Micro-benchmarks.
 	$(CARGO) bench --workspace
+
+bench-access: ## Measure the CPU that tokens and the audit log cost, and pushes under a flood of wrong passwords (PROGRAM=a built skald).
+	$(CARGO) build --release --bin access_cost $(if $(PROGRAM),,--bin skald)
+	$(or $(CARGO_TARGET_DIR),target)/release/access_cost $(if $(PROGRAM),"$(PROGRAM)")
 
 yardstick: ## Benchmark ingestion, memory, disk and queries against VictoriaLogs 1.52.2 (needs Go; LOGS=folder of *.log files, such as LogHub's).
 	@[ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }

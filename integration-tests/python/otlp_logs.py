@@ -1,4 +1,4 @@
-"""Logs through the OpenTelemetry SDK and its exporters: otlp_logs.py HTTP_URL GRPC_ADDRESS TENANT
+"""Logs through the OpenTelemetry SDK and its exporters: otlp_logs.py HTTP_URL GRPC_ADDRESS TENANT [TOKEN]
 
 Sends one record of each kind by HTTP (gzip) and by gRPC (gzip), and fails unless all were taken.
 """
@@ -53,8 +53,10 @@ def send(exporter: LogRecordExporter, by: str) -> None:
 
 
 def main() -> None:
-    http_url, grpc_address, tenant = sys.argv[1:]
+    http_url, grpc_address, tenant, *token = sys.argv[1:]
     headers = {"x-scope-orgid": tenant}
+    if token:
+        headers["authorization"] = f"Bearer {token[0]}"
     send(HttpExporter(endpoint=f"{http_url}/otlp/v1/logs", headers=headers, compression=Compression.Gzip), "http")
     send(GrpcExporter(endpoint=grpc_address, insecure=True, headers=headers, compression=grpc.Compression.Gzip), "grpc")
 

@@ -1,5 +1,8 @@
 use crate::Answer;
+use std::path::Path;
 use std::time::Duration;
+use ureq::config::IpFamily;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// How long an answer may take. Generous: nothing here measures time.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -26,6 +29,14 @@ impl Client {
     pub fn with_limit(base: &str, limit: Option<Duration>) -> Self {
         let settings = ureq::Agent::config_builder().http_status_as_error(false).timeout_global(limit).build();
         Client { base: base.trim_end_matches('/').to_owned(), agent: settings.into() }
+    }
+
+    /// A client for `https://localhost:port` that trusts only the authority in `ca_file`.
+    pub(crate) fn trusting(base: &str, ca_file: &Path) -> Self {
+        let authority = Certificate::from_pem(&std::fs::read(ca_file).unwrap()).unwrap();
+        let tls = TlsConfig::builder().root_certs(RootCerts::new_with_certs(&[authority])).build();
+        let settings = ureq::Agent::config_builder().http_status_as_error(false).timeout_global(Some(PATIENCE));
+        Client { base: base.to_owned(), agent: settings.ip_family(IpFamily::Ipv4Only).tls_config(tls).build().into() }
     }
 
     pub fn base(&self) -> &str {

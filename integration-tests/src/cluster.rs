@@ -57,6 +57,23 @@ impl Cluster {
         Some(cluster)
     }
 
+    /// A cluster whose Skald processes are not started yet. `prepare` is applied to each.
+    pub fn prepared(prepare: impl Fn(Server) -> Server, more: &str) -> Option<Self> {
+        Self::stopped("127.0.0.1", prepare, more)
+    }
+
+    /// Like [`Cluster::prepared`], with one process of each role, a ruler too, and one copy of each entry.
+    pub fn one_of_each(prepare: impl Fn(Server) -> Server, more: &str) -> Option<Self> {
+        let with_one_copy = |server: Server| prepare(server.variable("SKALD_RING__REPLICATION_FACTOR", "1"));
+        let mut cluster = Self::prepared(with_one_copy, more)?;
+        for role in [&mut cluster.ingesters, &mut cluster.distributors, &mut cluster.queriers] {
+            role.truncate(1);
+        }
+        let ruler = member("127.0.0.1", (cluster.etcd.port(), cluster.s3.port()), "skald-ruler", 0, more);
+        cluster.rulers.push(with_one_copy(ruler));
+        Some(cluster)
+    }
+
     /// The processes reach each other at `host`.
     fn stopped(host: &str, place: impl Fn(Server) -> Server, more: &str) -> Option<Self> {
         let etcd = EtcdServer::start()?;

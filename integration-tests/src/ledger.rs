@@ -2,7 +2,7 @@
 
 mod follow;
 
-use crate::{Client, entries, form, now_ns, push_body, vector_values};
+use crate::{Answer, Client, bearer, entries, form, now_ns, push_body, vector_values};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -41,6 +41,8 @@ pub struct Ledger {
     /// How often a live tail was opened.
     pub tails: AtomicUsize,
     broken: Mutex<Vec<String>>,
+    /// Sent with pushes and queries.
+    authorization: Mutex<Option<String>>,
 }
 
 /// One client's lines, indexed by their number.
@@ -86,7 +88,7 @@ impl Ledger {
         while !self.is_written() {
             let body = self.send(writer);
             let (begun, first) = (Instant::now(), attempts);
-            while !is_taken(&clients[attempts % clients.len()], &body) {
+            while !self.is_taken(&clients[attempts % clients.len()], &body) {
                 attempts += 1;
                 self.turned_away.fetch_add(usize::from(attempts - first == clients.len()), Ordering::Relaxed);
                 self.refused.fetch_add(1, Ordering::Relaxed);
@@ -101,6 +103,23 @@ impl Ledger {
             drop(written);
             std::thread::sleep(PAUSE);
         }
+    }
+
+    /// Sends this token with pushes and queries from now on.
+    pub fn use_token(&self, token: &str) {
+        *self.authorization.lock().unwrap() = Some(bearer(token));
+    }
+
+    fn call(&self, server: &Client, method: &str, path: &str, body: &str) -> Result<Answer, ureq::Error> {
+        let authorization = self.authorization.lock().unwrap().clone();
+        let mut headers: Vec<(&str, &str)> = Vec::new();
+        headers.extend((!body.is_empty()).then_some(("content-type", "application/json")));
+        headers.extend(authorization.as_deref().map(|value| ("authorization", value)));
+        server.call(method, path, &headers, body.as_bytes())
+    }
+
+    fn is_taken(&self, distributor: &Client, body: &str) -> bool {
+        self.call(distributor, "POST", "/loki/api/v1/push", body).is_ok_and(|answer| answer.status == 204)
     }
 
     /// The next push of a client.
@@ -240,7 +259,7 @@ impl Ledger {
     }
 
     fn ask(&self, querier: &Client, path: &str, params: &[(&str, &str)]) -> Option<(Value, Kind)> {
-        let answer = match querier.call("GET", &format!("/loki/api/v1/{path}?{}", form(params)), &[], b"") {
+        let answer = match self.call(querier, "GET", &format!("/loki/api/v1/{path}?{}", form(params)), "") {
             Ok(answer) if answer.status == 200 => Ok(answer.json()),
             Ok(answer) => Err(format!("{} {}", answer.status, answer.text().trim())),
             Err(error) => Err(error.to_string()),
@@ -262,11 +281,6 @@ impl Ledger {
             }
         }
     }
-}
-
-fn is_taken(distributor: &Client, body: &str) -> bool {
-    let headers = [("content-type", "application/json")];
-    distributor.call("POST", "/loki/api/v1/push", &headers, body.as_bytes()).is_ok_and(|answer| answer.status == 204)
 }
 
 /// Client and number of a line.

@@ -1,5 +1,5 @@
 use crate::ports::free_port;
-use crate::{Answer, Client, Ran, binary, files_below, form, run_skald, start_skald_in};
+use crate::{Answer, Client, Ran, bearer, binary, files_below, form, run_skald, start_skald_in};
 use serde_json::Value;
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -28,6 +28,8 @@ pub fn until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
 #[derive(Debug)]
 pub struct Server {
     program: &'static str,
+    /// Run instead of this build's binary.
+    executable: Option<PathBuf>,
     folder: TempDir,
     child: Option<Child>,
     environment: Vec<(String, String)>,
@@ -36,6 +38,10 @@ pub struct Server {
     earlier: Option<PathBuf>,
     /// The HTTP and gRPC ports; 0 picks a free one.
     ports: [u16; 2],
+    /// The authority of the HTTP port's certificate, if it has one.
+    ca_file: Option<PathBuf>,
+    /// Sent with requests that have no `authorization` header.
+    authorization: Option<String>,
     client: Client,
     grpc: String,
 }
@@ -55,12 +61,15 @@ impl Server {
         std::fs::write(folder.path().join("skald.yaml"), config).unwrap();
         Server {
             program: "skald",
+            executable: None,
             folder,
             child: None,
             environment: Vec::new(),
             starts: 0,
             earlier: None,
             ports: [0; 2],
+            ca_file: None,
+            authorization: None,
             client: Client::new(""),
             grpc: String::new(),
         }
@@ -69,6 +78,24 @@ impl Server {
     /// Runs a single-role binary instead of `skald`.
     pub fn of(mut self, program: &'static str) -> Self {
         self.program = program;
+        self
+    }
+
+    /// Runs this file instead of the binary of this build.
+    pub fn built_at(mut self, executable: &Path) -> Self {
+        self.executable = Some(executable.to_owned());
+        self
+    }
+
+    /// Sends this token with every request that has no `authorization` header of its own.
+    pub fn called_with(mut self, token: &str) -> Self {
+        self.authorization = Some(bearer(token));
+        self
+    }
+
+    /// Calls the HTTP port over TLS. Its certificate must be for `localhost`, from the authority in `ca_file`.
+    pub fn called_over_tls(mut self, ca_file: &Path) -> Self {
+        self.ca_file = Some(ca_file.to_owned());
         self
     }
 
@@ -130,7 +157,11 @@ impl Server {
             self.log().lines().find(|line| line.contains("msg=listening")).map(str::to_owned)
         });
         let field = |name: &str| line.split(' ').find_map(|field| field.strip_prefix(name)).unwrap().to_owned();
-        (self.client, self.grpc) = (Client::new(&format!("http://{}", field("http="))), field("grpc="));
+        self.grpc = field("grpc=");
+        self.client = match &self.ca_file {
+            Some(ca_file) => Client::trusting(&format!("https://{}", field("http=").replace("127.0.0.1", "localhost")), ca_file),
+            None => Client::new(&format!("http://{}", field("http="))),
+        };
     }
 
     /// Waits until it takes pushes and queries.
@@ -145,7 +176,8 @@ impl Server {
         self.starts += 1;
         let log = File::create(self.log_path()).unwrap();
         let earlier = self.earlier.as_ref().filter(|_| self.starts % 2 == 1);
-        let mut command = Command::new(earlier.map_or_else(|| binary(self.program), |folder| folder.join(self.program)));
+        let executable = earlier.map(|folder| folder.join(self.program)).or_else(|| self.executable.clone());
+        let mut command = Command::new(executable.unwrap_or_else(|| binary(self.program)));
         // Use a separate process group, so that Ctrl-C only reaches the parent.
         command
             .process_group(0)
@@ -281,7 +313,11 @@ impl Server {
     /// # Errors
     /// The server did not respond.
     pub fn call(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Answer, ureq::Error> {
-        self.client.call(method, path, headers, body)
+        let mut all = headers.to_vec();
+        if !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("authorization")) {
+            all.extend(self.authorization.as_deref().map(|value| ("authorization", value)));
+        }
+        self.client.call(method, path, &all, body)
     }
 
     /// `POST` of a form.

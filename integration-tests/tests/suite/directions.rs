@@ -25,7 +25,7 @@ fn layer(name: &str) -> Layer {
     match name.strip_prefix("skald-").unwrap_or(name) {
         "model" => Layer::Values,
         "block" | "logql" | "index" | "pipeline" => Layer::Pure,
-        "proto" | "wal" | "ring" | "store" | "rpc" | "config" | "runtime" | "http" | "tail" | "discovery" => Layer::Mechanism,
+        "proto" | "wal" | "ring" | "store" | "rpc" | "config" | "access" | "runtime" | "http" | "tail" | "discovery" => Layer::Mechanism,
         "deletes" => Layer::Shared,
         "distributor" | "ingester" | "querier" | "compactor" | "ruler" | "agent" | "replicas" | "etcd" => Layer::Service,
         "node" => Layer::Node,
@@ -69,7 +69,8 @@ fn check(from: &str, to: &str, is_dev: bool) -> Result<(), String> {
         // Tests of code that cannot be simulated, such as the Kubernetes client, use the real seams.
         (Layer::Mechanism, Layer::Mechanism) if is_dev && to == "skald-runtime" => true,
         (Layer::Mechanism, Layer::Mechanism) => {
-            matches!(to, "skald-config" | "skald-http") || (from == "skald-rpc" && matches!(to, "skald-proto" | "skald-ring"))
+            matches!(to, "skald-config" | "skald-http" | "skald-access")
+                || (from == "skald-rpc" && matches!(to, "skald-proto" | "skald-ring"))
         }
         // Stages use Go regexes and LogQL's selectors and templates.
         (Layer::Pure, Layer::Pure) => from == "skald-pipeline" && to == "skald-logql",

@@ -1,5 +1,6 @@
 //! Tests of the real programs, alone and as a cluster.
 
+mod access;
 mod agent;
 mod api;
 mod clients;
@@ -25,6 +26,7 @@ mod patterns;
 mod query_mistakes;
 mod released;
 mod retention;
+mod route_table;
 mod rules;
 mod s3;
 mod tail;
