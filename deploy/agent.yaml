@@ -6,6 +6,8 @@ server:
 
 clients:
   - url: http://127.0.0.1:3100/loki/api/v1/push
+    # If the server has access control, a token with the scope write:
+    # bearer_token_file: /etc/skald/agent.token
 
 # How far each file was sent; the spool stands beside it. Both have to survive a restart.
 positions:

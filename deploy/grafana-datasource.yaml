@@ -12,8 +12,10 @@ datasources:
       maxLines: "1000"
       # Seconds; not below the tenant's query_timeout.
       timeout: 60
+      # With access.file, a token that has the scope read (docs/security.md). Number the headers that you use from 1.
+      # httpHeaderName1: Authorization
       # With auth_enabled: true, the tenant of this data source:
-      # httpHeaderName1: X-Scope-OrgID
+      # httpHeaderName2: X-Scope-OrgID
       # A link from each trace id in a line to a data source of traces with the uid "tempo". `$$`, since Grafana expands variables in this file.
       # derivedFields:
       #   - name: TraceID
@@ -23,4 +25,6 @@ datasources:
       #     datasourceUid: tempo
       #     urlDisplayLabel: View trace
     # secureJsonData:
-    #   httpHeaderValue1: team-a
+    #   # From Grafana's environment, so that this file holds no secret.
+    #   httpHeaderValue1: Bearer $SKALD_GRAFANA_TOKEN
+    #   httpHeaderValue2: team-a

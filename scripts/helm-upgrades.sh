@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests upgrades of the chart against a real API server and controller manager: scripts/helm-upgrades.sh [--earlier CHART] [--kubernetes FOLDER]
+# Tests upgrades of the chart against a real API server and controller manager: scripts/helm-upgrades.sh [--earlier CHART] [--kubernetes FOLDER] [--only CASE]
 # It needs micromamba, but no root and no images.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)

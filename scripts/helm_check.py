@@ -13,11 +13,13 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import helm_check_access
 import helm_check_platforms
 import helm_check_rollout
 import kubernetes_validate
 import yaml
 from helm_check_alerts import check_metrics, check_runbook, named_metrics
+from helm_check_clients import check_clients
 from helm_render import BUCKET, CHART, TRIAL, VERSIONS, expect_refusal, fail, files_of, helm_with_server, objects_of, pods_of, render
 
 PROGRAMS = Path(sys.argv[1])
@@ -37,7 +39,9 @@ TAKEN = {
     "a bucket": {"config": {"storage": {"url": "s3://logs/prod"}}, "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/a"}}},
     "tenants": {"config": {"auth_enabled": True, "limits_config": {"max_line_size": 10000000}}, "overrides": {"!a'(*)": {"ingestion_rate_mb": 64}}},
     "settings of pods": {"defaults": SETTINGS, "imagePullSecrets": [{"name": "registry"}], "image": {"tag": "sha256:" + "a" * 64}},
-    "access": {"ingress": {"enabled": True, "hosts": ["logs.example"], "ingressClassName": "nginx", "tls": [{"secretName": "tls"}]},
+    "access and TLS": {**BUCKET, "access": {**helm_check_access.OWN, "files": [{"serviceAccountToken": {"path": "token"}}]}, "tls": {"secretName": "tls"},
+        "agent": {"enabled": True}, "monitoring": {"enabled": True}},
+    "an ingress": {"ingress": {"enabled": True, "hosts": ["logs.example"], "ingressClassName": "nginx", "tls": [{"secretName": "tls"}]},
         "route": {"enabled": True, "parentRefs": [{"name": "gateway"}], "hostnames": ["logs.example"]}},
     "monitoring": {"monitoring": {"enabled": True, "labels": {"release": "prometheus"}}},
     "a cluster": BUCKET,
@@ -317,7 +321,8 @@ def main() -> None:
         jobs = [pool.submit(check_taken, name, version) for name in TAKEN for version in VERSIONS]
         jobs += [pool.submit(check_refused, why) for why in REFUSED]
         jobs += [pool.submit(check) for check in (check_spellings, check_names, check_derived, check_placement, check_claims, check_upgrades, check_notes)]
-        jobs += [pool.submit(check) for check in helm_check_platforms.CHECKS + helm_check_rollout.CHECKS]
+        jobs += [pool.submit(check) for check in helm_check_access.CHECKS + helm_check_platforms.CHECKS + helm_check_rollout.CHECKS]
+        jobs += [pool.submit(check_clients, PROGRAMS, has_tenants) for has_tenants in (False, True)]
         for job in [*jobs, metrics]:
             job.result()
     print(f"helm-check: {len(TAKEN)} sets of values are taken, {len(REFUSED)} refused; alerts and dashboard name {len(named_metrics())} metrics")

@@ -32,6 +32,11 @@ def named_metrics() -> set[str]:
     return {name for expression in expressions for name in re.findall(r"\b(?:skald|promtail|process)_\w+", expression)}
 
 
+def access_metrics() -> set[str]:
+    """Those that a process has only with an access file. scripts/helm_check_clients.py looks for them."""
+    return {name for name in named_metrics() if name.startswith(("skald_access_", "skald_audit_"))}
+
+
 def fetch(url: str, body: bytes | None = None) -> str:
     request = urllib.request.Request(url, body, {"Accept": "text/plain", "Content-Type": "application/json"})
     with urllib.request.urlopen(request, timeout=10) as response:
@@ -87,6 +92,7 @@ def check_metrics(programs: Path) -> None:
         print("there is no etcd here: metrics of alerts and dashboard are not looked for")
         return
     with tempfile.TemporaryDirectory() as folder:
-        unknown = named_metrics() - running_metrics(programs, folder, named_metrics())
+        wanted = named_metrics() - access_metrics()
+        unknown = wanted - running_metrics(programs, folder, wanted)
     if unknown:
         fail(f"no process has these metrics of alerts and dashboard: {sorted(unknown)}")

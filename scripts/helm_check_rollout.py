@@ -2,17 +2,13 @@
 
 import subprocess
 
-from helm_render import BUCKET, VERSIONS, expect_refusal, fail, helm_with_server, objects_of, render
+from helm_render import BUCKET, VERSIONS, expect_refusal, fail, helm_with_server, named, objects_of, render
 
 ZONES = {**BUCKET, "ingester": {"zones": ["a", "b", "c"]}}
 
 
 def upgrade(existing: list[dict], values: dict) -> subprocess.CompletedProcess[str]:
     return helm_with_server(existing, values, "template", f"--kube-version={VERSIONS[0]}", "--is-upgrade")
-
-
-def named(objects: list[dict], kind: str, name: str) -> dict:
-    return next((found for found in objects if found["kind"] == kind and found["metadata"]["name"] == name), {})
 
 
 def steps_of(job: dict) -> list[list[str]]:
@@ -36,7 +32,7 @@ def check_first_stop() -> None:
 
 def check_repair() -> None:
     """Only outdated ingesters that are down are replaced at once. With none outdated, an upgrade runs no job."""
-    current = named(objects_of("current", render(BUCKET)), "StatefulSet", "skald-ingester")["spec"]["template"]["metadata"]["labels"].get("revision")
+    current = named(objects_of("current", upgrade([], BUCKET)), "StatefulSet", "skald-ingester")["spec"]["template"]["metadata"]["labels"].get("revision")
 
     def pod(number: int, revision: str, is_ready: bool) -> dict:
         metadata = {"name": f"skald-ingester-{number}", "labels": {"revision": revision, "controller-revision-hash": "hash"}}

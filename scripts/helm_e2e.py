@@ -2,17 +2,20 @@
 
 It uses kubectl and helm with the kubeconfig that they find. The values name the images. Three variables each add a test:
 CUT, a command that takes a node's name and `down` or `up`, and cuts the node off or connects it;
-ZONES, three zones of the cluster's nodes with commas between them, for an installation with zones;
+ZONES, three zones of the cluster's nodes with commas between them, for an installation with zones and TLS;
 NODES, the folder of a cluster that scripts/kubernetes-cluster.sh started, for log files as Docker writes them.
 """
 
+import base64
 import json
 import os
 import re
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+import urllib.error
 import urllib.parse
 import urllib.request
 from collections import Counter
@@ -40,8 +43,10 @@ class Install:
         self.namespace = f"e2e-{'zones' if zones else topology}"
         self.component = "single" if topology == "single" else "ingester"
         self.values = [*(part for file in values for part in ("--values", file)), "--set", f"topology={topology},trialStore.enabled=true"]
-        self.values += ["--set", f"ingester.zones={{{zones}}}"] if zones else []
-        self.url = f"{proxy}/api/v1/namespaces/{self.namespace}/services/http:{RELEASE}:3100/proxy"
+        self.values += ["--set", f"ingester.zones={{{zones}}},tls.secretName=tls"] if zones else []
+        self.scheme = "https" if zones else "http"
+        self.objects = f"{proxy}/api/v1/namespaces/{self.namespace}"
+        self.token = ""
 
     def helm(self, verb: str, *arguments: str) -> str:
         return run("helm", verb, RELEASE, "--namespace", self.namespace, *arguments)
@@ -52,6 +57,8 @@ class Install:
         # Helm does not wait for a StatefulSet whose pods the chart replaces itself.
         for condition in ["create", "condition=Ready"]:
             self.kubectl("wait", f"--for={condition}", "--timeout=5m", *self.pods())
+        secret = self.kubectl("get", "secret", f"{RELEASE}-admin-token", "--ignore-not-found", "--output=jsonpath={.data.token}")
+        self.token = base64.b64decode(secret).decode()
         print(f"{self.namespace}: {' '.join(settings) or 'installed'}, {time.monotonic() - began:.0f} s", flush=True)
 
     def kubectl(self, *arguments: str) -> str:
@@ -63,19 +70,29 @@ class Install:
         own = [one for one in sets if one["spec"]["selector"]["matchLabels"]["app.kubernetes.io/component"] == self.component]
         return [f"pod/{one['metadata']['name']}-{number}" for one in own for number in range(one["spec"]["replicas"])]
 
+    def call(self, path: str, body: bytes | None = None, pod: str = "", token: str | None = None, timeout: int = 10) -> bytes:
+        """A request to the Service or to a pod, by default as the admin. The API server's proxy drops Authorization, so the token is in X-ID-Token."""
+        target = f"pods/{self.scheme}:{pod}" if pod else f"services/{self.scheme}:{RELEASE}"
+        token = self.token if token is None else token
+        headers = {"Accept": "application/json", "Content-Type": "application/json", **({"X-ID-Token": token} if token else {})}
+        with urllib.request.urlopen(urllib.request.Request(f"{self.objects}/{target}:3100/proxy{path}", body, headers), timeout=timeout) as response:
+            return response.read()
+
+    def is_refused(self, path: str, body: bytes | None = None, pod: str = "", token: str = "") -> bool:
+        try:
+            self.call(path, body, pod, token)
+        except urllib.error.HTTPError as error:
+            return error.code == 401
+        return False
+
     def members(self) -> set[str]:
-        request = urllib.request.Request(f"{self.url}/ring", headers={"Accept": "application/json"})
-        with urllib.request.urlopen(request, timeout=10) as response:
-            return {member["id"] for member in json.load(response)["shards"] if member["state"] == "ACTIVE"}
+        return {member["id"] for member in json.loads(self.call("/ring"))["shards"] if member["state"] == "ACTIVE"}
 
     def push(self, at: int, line: str) -> None:
-        body = json.dumps({"streams": [{"stream": {"job": "load"}, "values": [[str(at), line]]}]}).encode()
-        request = urllib.request.Request(f"{self.url}/loki/api/v1/push", body, {"Content-Type": "application/json"})
-        urllib.request.urlopen(request, timeout=10).close()
+        self.call("/loki/api/v1/push", json.dumps({"streams": [{"stream": {"job": "load"}, "values": [[str(at), line]]}]}).encode())
 
     def get(self, endpoint: str, **parameters: object) -> dict:
-        with urllib.request.urlopen(f"{self.url}/loki/api/v1/{endpoint}?{urllib.parse.urlencode(parameters)}", timeout=60) as response:
-            return json.load(response)
+        return json.loads(self.call(f"/loki/api/v1/{endpoint}?{urllib.parse.urlencode(parameters)}", timeout=60))
 
     def ask(self, query: str) -> list[tuple[dict[str, str], str]]:
         """The labels and text of all lines; an incomplete answer is a failure."""
@@ -92,6 +109,10 @@ class Install:
             start = max(at for at, _, _ in page) + 1
 
 
+def is_denial(error: OSError) -> bool:
+    return isinstance(error, urllib.error.HTTPError) and error.code in (401, 403)
+
+
 class Load:
     """Pushes numbered lines from several threads, retrying as clients do, and runs queries meanwhile."""
 
@@ -100,6 +121,7 @@ class Load:
         self.acknowledged: list[str] = []
         self.given_up: list[str] = []
         self.refusals = 0
+        self.denials = 0
         self.longest = 0.0
         self.began = time.monotonic()
         self.ends = threading.Event()
@@ -136,8 +158,9 @@ class Load:
                 self.acknowledged.append(line)
                 self.longest = max(self.longest, time.monotonic() - began)
                 return
-            except OSError:
+            except OSError as error:
                 self.refusals += 1
+                self.denials += is_denial(error)
                 time.sleep(pause)
         self.given_up.append(line)
 
@@ -146,13 +169,16 @@ class Load:
             try:
                 answer = self.install.get("query", query=f"sum(count_over_time({JOB}[1h]))")
                 self.questions["incomplete" if answer.get("warnings") else "answered"] += 1
-            except OSError:
+            except OSError as error:
                 self.questions["failed"] += 1
+                self.denials += is_denial(error)
             time.sleep(0.2)
 
 
 def check(install: Install, loads: list[Load], what: str) -> None:
-    """All lines that clients ever pushed are there, once."""
+    """All lines that clients ever pushed are there, once, and no client was turned away."""
+    if denials := sum(load.denials for load in loads):
+        sys.exit(f"FAILED: {install.namespace}: {what}: {denials} requests got 401 or 403")
     stored = Counter(line for _, line in install.ask(JOB))
     wanted = [line for load in loads for line in load.acknowledged]
     missing = [line for line in wanted if line not in stored]
@@ -170,6 +196,43 @@ def eventually(what: str, found: Callable[[], object]) -> None:
             return
         time.sleep(1)
     sys.exit(f"FAILED: {what}")
+
+
+def create_certificate(install: Install) -> None:
+    """With only the names that helm/README.md asks for."""
+    run("kubectl", "create", "namespace", install.namespace)
+    names = ",".join(f"DNS:{name}.{install.namespace}.svc" for name in (RELEASE, f"{RELEASE}-distributor"))
+    with tempfile.TemporaryDirectory() as folder:
+        request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=skald", "-keyout", f"{folder}/key", "-out", f"{folder}/crt"]
+        run(*request, "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE")
+        install.kubectl("create", "secret", "generic", "tls", f"--from-file=tls.key={folder}/key,tls.crt={folder}/crt,ca.crt={folder}/crt")
+
+
+def check_closed(install: Install) -> None:
+    """A request without a token, or with a wrong one, is refused by the Service and by each pod that holds logs."""
+    requests = [("/loki/api/v1/labels", None, ""), ("/loki/api/v1/push", b'{"streams": []}', "")]
+    requests += [(path, body, pod.removeprefix("pod/")) for pod in install.pods() for path, body in (("/metrics", None), ("/flush", b""))]
+    for request in requests:
+        if not all(install.is_refused(*request, token) for token in ("", "skald_" + "0" * 64)):
+            sys.exit(f"FAILED: {install.namespace}: {request} is not refused")
+    print(f"{install.namespace}: requests without a token are refused", flush=True)
+
+
+def check_notes(install: Install) -> None:
+    """The query that Helm prints shows lines."""
+    notes = run("helm", "get", "notes", RELEASE, "--namespace", install.namespace)
+    if not run("sh", "-c", notes.partition("2. Query the newest lines:")[2].partition("\n3. ")[0]).strip():
+        sys.exit(f"FAILED: {install.namespace}: the query of the notes shows nothing")
+
+
+def turn_access_on(install: Install) -> None:
+    """The steps of helm/README.md. The load sends its token from the end of the first."""
+    for mode in ("keys", "optional", "required"):
+        install.apply("--set", f"access.mode={mode}")
+    # The last step replaces no pod: the kubelets update the file.
+    listed = install.kubectl("get", "pods", "--selector=app.kubernetes.io/component in (single, ingester, distributor, querier)", "--output=json")
+    for name in [pod["metadata"]["name"] for pod in json.loads(listed)["items"] if "deletionTimestamp" not in pod["metadata"]]:
+        eventually(f"{name} stays open", lambda name=name: install.is_refused("/metrics", pod=name))
 
 
 def check_agent(install: Install, image: str) -> None:
@@ -230,8 +293,7 @@ def grow_and_shrink(install: Install, pods: list[str]) -> None:
     leaving = sorted(set(install.pods()) - set(pods))
     eventually("new ingesters do not join", lambda: len(install.members()) == 2 * len(pods))
     for pod in leaving:
-        path = f"/api/v1/namespaces/{install.namespace}/pods/{pod.removeprefix('pod/')}:3100/proxy/ingester/prepare_shutdown"
-        run("kubectl", "create", "--raw", path, "--filename=/dev/null")
+        install.call("/ingester/prepare_shutdown", b"", pod.removeprefix("pod/"))
     install.apply("--set", f"ingester.replicas={len(pods)}")
     install.kubectl("wait", "--for=delete", "--timeout=5m", *leaving)
     eventually("ingesters do not leave the ring", lambda: install.members() == {pod.removeprefix("pod/") for pod in pods})
@@ -239,12 +301,16 @@ def grow_and_shrink(install: Install, pods: list[str]) -> None:
 
 def check_topology(topology: str, zones: str, values: list[str], proxy: str) -> None:
     install = Install(topology, zones, values, proxy)
+    if install.scheme == "https":
+        create_certificate(install)
     install.apply("--set", "agent.enabled=true")
+    check_closed(install)
     began = time.monotonic()
     install.helm("test")
     print(f"{install.namespace}: helm test passes, {time.monotonic() - began:.0f} s", flush=True)
     pods = install.pods()
     check_agent(install, install.kubectl("get", pods[0], "--output=jsonpath={.spec.containers[0].image}"))
+    check_notes(install)
 
     events: dict[str, Callable[[], object]] = {
         "upgrade": lambda: install.apply("--set", "config.limits_config.max_query_series=600"),
@@ -263,8 +329,14 @@ def check_topology(topology: str, zones: str, values: list[str], proxy: str) -> 
             happen()
         check(install, loads, name)
     install.helm("uninstall", "--wait")
-    install.apply()
+    install.apply(*([] if zones else ["--set", "access.mode=open"]))
     check(install, loads, "installed again on the same volumes")
+    if not zones:
+        with Load(install, "access is turned on") as load:
+            loads.append(load)
+            turn_access_on(install)
+        check(install, loads, "access is turned on")
+    check_closed(install)
     install.helm("uninstall", "--wait")
     run("kubectl", "delete", "namespace", install.namespace)
 

@@ -1,5 +1,6 @@
 """Renders the chart for the checks of scripts/helm_check.py, with or without a mock API server."""
 
+import base64
 import json
 import os
 import subprocess
@@ -17,7 +18,13 @@ VERSIONS = ["1.30", "1.37"]
 BUCKET = {"topology": "cluster", "config": {"storage": {"url": "s3://logs/prod"}}}
 TRIAL = {"topology": "cluster", "trialStore": {"enabled": True}}
 # Kinds that the mock API server knows.
-SERVED = {"api/v1": ["ConfigMap", "PersistentVolumeClaim", "Pod", "Service", "ServiceAccount"], "apis/apps/v1": ["Deployment", "StatefulSet"]}
+SERVED = {
+    "v1": ["ConfigMap", "PersistentVolume", "PersistentVolumeClaim", "Pod", "Secret", "Service", "ServiceAccount"],
+    "apps/v1": ["Deployment", "StatefulSet"],
+    "networking.k8s.io/v1": ["Ingress"],
+    "gateway.networking.k8s.io/v1": ["HTTPRoute"],
+    "storage.k8s.io/v1": ["StorageClass"],
+}
 
 
 def fail(what: str) -> None:
@@ -54,16 +61,24 @@ def files_of(objects: list[dict]) -> dict[str, str]:
     return next(found["data"] for found in objects if found["kind"] == "ConfigMap" and "skald.yaml" in found["data"])
 
 
+def named(objects: list[dict], kind: str, name: str) -> dict:
+    return next((found for found in objects if found["kind"] == kind and found["metadata"]["name"] == name), {})
+
+
+def secret_of(objects: list[dict], name: str) -> dict[str, str]:
+    return {key: base64.b64decode(value).decode() for key, value in named(objects, "Secret", name)["data"].items()}
+
+
 def helm_with_server(existing: list[dict], values: dict, *verb: str) -> subprocess.CompletedProcess[str]:
     """A dry run against a mock API server that has these objects, which `lookup` finds."""
-    apps = {"groupVersion": "apps/v1", "version": "v1"}
+    groups = {version.split("/")[0]: {"groupVersion": version, "version": "v1"} for version in SERVED if "/" in version}
     answers: dict[str, object] = {
         "/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"},
         "/api": {"versions": ["v1"]},
-        "/apis": {"groups": [{"name": "apps", "versions": [apps], "preferredVersion": apps}]},
+        "/apis": {"groups": [{"name": name, "versions": [version], "preferredVersion": version} for name, version in groups.items()]},
     }
-    for group, kinds in SERVED.items():
-        version = group.split("/", 1)[1]
+    for version, kinds in SERVED.items():
+        group = f"apis/{version}" if "/" in version else f"api/{version}"
         resources = [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True, "verbs": ["get", "list"]} for kind in kinds]
         answers[f"/{group}"] = {"groupVersion": version, "resources": resources}
         for kind in kinds:
@@ -88,6 +103,6 @@ def helm_with_server(existing: list[dict], values: dict, *verb: str) -> subproce
         environment = {"PATH": os.environ["PATH"], "HOME": folder, "HELM_KUBEAPISERVER": f"http://127.0.0.1:{server.server_port}"}
         try:
             # Without the agent, fewer kinds have to be served.
-            return subprocess.run(command, input=json.dumps({**values, "agent": {"enabled": False}}), env=environment, capture_output=True, text=True)
+            return subprocess.run(command, input=json.dumps({"agent": {"enabled": False}, **values}), env=environment, capture_output=True, text=True)
         finally:
             server.shutdown()

@@ -1,6 +1,9 @@
 """Tests upgrades of the chart against Kubernetes' own controllers, with Helm 3 and 4. It needs no nodes and no images; scripts/helm-upgrades.sh runs it."""
 
 import argparse
+import base64
+import hashlib
+import json
 import subprocess
 import sys
 import tempfile
@@ -41,10 +44,10 @@ class Release:
     def kubectl(self, *arguments: str) -> str:
         return self.run(self.kubelet.plane.kubectl, *arguments)
 
-    def install(self, tag: str) -> None:
+    def install(self, tag: str, *flags: str) -> None:
         """With the earlier chart, or else with rolling updates as that had them."""
         chart = [self.options.earlier] if self.options.earlier else [self.options.chart, *([] if self.has_zones else ["--set=ingester.rolloutImage="])]
-        self.run(self.program, "install", "skald", *chart, *self.values, f"--set=image.tag={tag}")
+        self.run(self.program, "install", "skald", *chart, *self.values, f"--set=image.tag={tag}", *flags)
         self.expect(tag, is_ready=tag != BROKEN)
         time.sleep(MIN_READY_SECONDS)
 
@@ -61,6 +64,10 @@ class Release:
             return [(found.tag, bool(found.ready_since)) for found in self.kubelet.ingesters.values()] == [(tag, is_ready)] * self.count
 
         eventually(f"{self.kubelet.namespace}: the ingesters do not come up with {tag}", is_done)
+
+    def secrets(self) -> dict[str, dict[str, str]]:
+        found = json.loads(self.kubectl("get", "secrets", "--selector=app.kubernetes.io/name=skald", "--output=json"))["items"]
+        return {one["metadata"]["name"]: {key: base64.b64decode(value).decode() for key, value in one["data"].items()} for one in found}
 
     def take_down(self, name: str) -> None:
         self.kubelet.down.add(name)
@@ -128,6 +135,58 @@ def scaled(release: Release) -> None:
     expect_querier(":new 5")
 
 
+def turning_access_on(release: Release) -> None:
+    """An open release with an ingress stays open, also with --reuse-values. It closes step by step, and no step can be skipped."""
+
+    def upgrade(*flags: str) -> str:
+        return release.attempt(release.program, "upgrade", "skald", release.options.chart, "--reuse-values", *flags).stderr
+
+    def expect(wanted: list[str], *flags: str) -> None:
+        release.run(release.program, "upgrade", "skald", release.options.chart, "--reuse-values", *flags)
+        release.expect("old")
+        names = release.kubectl("get", "pods", "--selector=app.kubernetes.io/component=ingester", "--output=jsonpath={..env[*].name}").split()
+        if [name for name in names if name.startswith("SKALD_ACCESS__")] != wanted * release.count:
+            release.fail(f"after an upgrade with {flags}, the ingesters have {names}")
+
+    release.install("old", "--set=ingress.enabled=true", *([] if release.options.earlier else ["--set=access.mode=open,access.proxyAuthenticates=true"]))
+    rollout = "--set=ingester.rolloutImage=kubectl"
+    expect([], rollout, *([] if release.options.earlier else ["--set=access.mode=,access.proxyAuthenticates=false"]))
+    if "access.mode=keys first" not in upgrade("--set=access.mode=required") or release.secrets():
+        release.fail("the access file is taken before the members' key")
+    expect(["SKALD_ACCESS__KEY_FILE"], "--set=access.mode=keys")
+    members = release.secrets()["skald-members"]
+    for mode in ("optional", "required"):
+        expect(["SKALD_ACCESS__KEY_FILE", "SKALD_ACCESS__FILE"], f"--set=access.mode={mode}")
+        if ("anonymous" in release.secrets()["skald-access-file"]["access.yaml"]) != (mode == "optional") or release.secrets()["skald-members"] != members:
+            release.fail(f"with access.mode={mode}, the access file is wrong or the members' key has changed")
+    if "proxyAuthenticates" not in upgrade("--set=access.mode=optional"):
+        release.fail("a closed release with an ingress can be opened")
+
+
+def secrets_kept(release: Release) -> None:
+    """A new release is closed. Upgrades keep its Secrets, also those that were rotated by hand, and replace one that was deleted."""
+    release.run(release.program, "install", "skald", release.options.chart, "--set=agent.enabled=false")
+    first = release.secrets()
+
+    def upgrade() -> dict[str, dict[str, str]]:
+        release.run(release.program, "upgrade", "skald", release.options.chart, "--reset-values", "--set=agent.enabled=false")
+        return release.secrets()
+
+    if "anonymous" in first["skald-access-file"]["access.yaml"] or upgrade() != first:
+        release.fail("a new release is open, or an upgrade changes its Secrets")
+    rotated = {"skald-members": {"keys": f"{first['skald-members']['keys']}\n{'k' * 32}"}, "skald-agent-token": {"token": "skald_new"}}
+    for name, data in rotated.items():
+        release.kubectl("patch", "secret", name, "--patch", json.dumps({"stringData": data}))
+    release.kubectl("delete", "secret", "skald-admin-token")
+    now = upgrade()
+    if any(now[name] != data for name, data in rotated.items()):
+        release.fail("an upgrade undoes a rotation")
+    for name in ("skald-admin-token", "skald-agent-token"):
+        listed = [hashlib.sha256(secrets[name]["token"].encode()).hexdigest() in now["skald-access-file"]["access.yaml"] for secrets in (first, now)]
+        if listed != [False, True]:
+            release.fail(f"the access file does not have just the new token of {name}")
+
+
 def check(plane: ControlPlane, options: argparse.Namespace, case: Callable[[Release], None], helm: str, has_zones: bool) -> None:
     namespace = f"{case.__name__.replace('_', '-')}-{helm}{'-zones' if has_zones else ''}"
     plane.call("/api/v1/namespaces", "POST", {"metadata": {"name": namespace}})
@@ -145,9 +204,12 @@ def main() -> None:
     parser.add_argument("--chart", default=str(Path(__file__).parent.parent / "helm" / "skald"))
     parser.add_argument("--earlier", help="the chart of an earlier release, to upgrade from")
     parser.add_argument("--port", type=int, default=27100, help="the first of three")
+    parser.add_argument("--only", default="", help="runs the cases whose name has this text")
     options = parser.parse_args()
     cases = [(one_down, helm, has_zones) for helm in ("helm3", "helm4") for has_zones in (False, True)]
     cases += [(all_down, "helm3", False), (all_down, "helm4", True), (rollback, "helm4", False), (rollback, "helm3", True), (scaled, "helm4", False)]
+    cases += [(case, helm, False) for case in (turning_access_on, secrets_kept) for helm in ("helm3", "helm4")]
+    cases = [case for case in cases if options.only in case[0].__name__] or parser.error(f"no case is named like {options.only}")
     with tempfile.TemporaryDirectory() as folder:
         plane = ControlPlane(options.kubernetes, options.kubectl, Path(folder), options.port)
         with plane.running(options.etcd), ThreadPoolExecutor(len(cases)) as pool:

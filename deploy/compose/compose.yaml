@@ -1,6 +1,7 @@
 # A cluster on one machine, with Grafana: make images && docker compose -f deploy/compose/compose.yaml up
 #   Grafana: http://127.0.0.1:3000     pushes and queries: http://127.0.0.1:3100
 # Each ingester is a zone, and any one can be stopped without losing a line. There is only one etcd and one S3 server, so this is for trials.
+# Neither Skald nor Grafana asks for a login here, so their ports are published on loopback only. docs/security.md says how to close Skald.
 name: skald
 
 x-skald: &skald

@@ -98,7 +98,32 @@ serviceAccount:
   # With the last and an az:// URL, pods also get the label that AKS needs.
   annotations: {}
 
-# Skald does not authenticate users, so the ingress must.
+# Who may do what: helm/README.md, Access.
+access:
+  # open, keys, optional or required. Empty means required on a new install, and no change on an upgrade.
+  # With `helm template` and Argo CD, empty means required if there is an existingSecret, and else open.
+  mode: ""
+  # Added to the access file (docs/security.md), beside the chart's users admin, agent, grafana and monitoring.
+  users: {}
+  issuers: {}
+  grants: []
+  # Files that issuers need, as the sources of a projected volume. All servers have them in /etc/skald-access: [{secret: {name: oidc-client}}]
+  files: []
+  # Your own Secret in place of the generated ones, with keys, admin-token, agent-token, grafana-token and monitoring-token.
+  existingSecret: ""
+  # Allows an ingress or a route although the mode is not required, because a proxy in front authenticates.
+  proxyAuthenticates: false
+
+# TLS on port 3100 of all servers.
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate is for SERVICE.NAMESPACE.svc, and in a cluster also for SERVICE-distributor.NAMESPACE.svc.
+  secretName: ""
+
+# Unless access.mode is open: a Secret with a data source and its token, for Grafana's sidecar.
+dataSource:
+  enabled: true
+
+# It needs access.mode required, or access.proxyAuthenticates.
 ingress:
   enabled: false
   ingressClassName: ""

@@ -90,6 +90,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} cannot read the limits of tenants, the last ones stay in force"}
+      - alert: SkaldAccessNotRead
+        expr: skald_access_last_reload_successful == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} cannot read the access file or the key file: the last ones stay in force, and it would not start again"}
+      - alert: SkaldAuditLost
+        expr: increase(skald_audit_lost_records_total[10m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} loses records of the audit log"}
       - alert: SkaldPanics
         expr: increase(skald_panic_total[10m]) + increase(skald_task_panics_total[10m]) + increase(skald_cpu_job_panics_total[10m]) > 0
         labels: {severity: warning}

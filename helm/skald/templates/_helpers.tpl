@@ -47,9 +47,14 @@ labels:
 {{ if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}yes{{ end }}
 {{- end }}
 
-{{/* The URL for Grafana and agents. Without .svc, URL parsers take a host in a namespace such as 2024 for a wrong IP address. */}}
+{{/* Without .svc, URL parsers take a host in a namespace such as 2024 for a wrong IP address. */}}
+{{- define "skald.host" -}}
+{{ include "skald.fullname" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The URL for Grafana and agents. */}}
 {{- define "skald.url" -}}
-http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}.svc:3100
+{{ include "skald.scheme" . }}://{{ include "skald.host" . }}:3100
 {{- end }}
 
 {{- define "skald.hasAgent" -}}
@@ -130,6 +135,7 @@ http://{{ include "skald.fullname" . }}.{{ .Release.Namespace }}.svc:3100
 {{- $hasCap := dig "compactor" "retention_size" "" (include "skald.config" . | fromYaml) }}
 {{- if and $hasCap (not (hasKey (dig "compactor" dict $config) "retention_size")) }}{{ include "skald.checkClaim" . }}{{ end }}
 {{- if .Release.IsUpgrade }}{{ include "skald.checkStatefulSets" . }}{{ end }}
+{{- include "skald.checkAccess" . }}
 {{- end }}
 
 {{/* A retention_size that follows from too small a persistence.size deletes logs. The claim's request counts, since its capacity may be rounded up. */}}
@@ -320,6 +326,9 @@ spec:
         {{- if and $root.Values.trialStore.enabled (ne .component "single") }}
         {{- include "skald.trialKeys" $root | nindent 8 }}
         {{- end }}
+        {{- with include "skald.accessEnv" $root }}
+        {{- trim . | nindent 8 }}
+        {{- end }}
         {{- with $settings.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -327,18 +336,19 @@ spec:
       envFrom:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      # /services answers from the start, also during WAL replay and while the bucket is unreachable.
+      {{- $scheme := include "skald.scheme" $root | upper }}
+      # buildinfo needs no token and answers from the start, also during WAL replay and while the bucket is unreachable.
       startupProbe:
-        httpGet: {path: /services, port: http}
+        httpGet: {path: /loki/api/v1/status/buildinfo, port: http, scheme: {{ $scheme }}}
         periodSeconds: 1
         failureThreshold: 120
       livenessProbe:
-        httpGet: {path: /services, port: http}
+        httpGet: {path: /loki/api/v1/status/buildinfo, port: http, scheme: {{ $scheme }}}
         periodSeconds: 20
         timeoutSeconds: 10
         failureThreshold: 6
       readinessProbe:
-        httpGet: {path: /ready, port: http}
+        httpGet: {path: /ready, port: http, scheme: {{ $scheme }}}
         periodSeconds: 2
         timeoutSeconds: 5
       {{- if has .component (list "distributor" "querier") }}
@@ -356,6 +366,9 @@ spec:
       volumeMounts:
         - {name: config, mountPath: /etc/skald}
         - {name: data, mountPath: /var/lib/skald}
+        {{- with include "skald.accessMounts" $root }}
+        {{- trim . | nindent 8 }}
+        {{- end }}
         {{- with $settings.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -365,6 +378,9 @@ spec:
     {{- if .volume }}
     - name: data
       emptyDir: {}
+    {{- end }}
+    {{- with include "skald.accessVolumes" $root }}
+    {{- trim . | nindent 4 }}
     {{- end }}
     {{- with $settings.extraVolumes }}
     {{- toYaml . | nindent 4 }}

@@ -3,6 +3,10 @@
 {{- $account := printf "%s-%s" .Release.Namespace $name }}
 {{- $settings := .Values.agent }}
 {{- $docker := printf "%s/containers" ($settings.dockerRoot | default "/var/lib/docker" | trimSuffix "/") }}
+{{- $host := printf "%s%s" (include "skald.fullname" .) (eq .Values.topology "cluster" | ternary "-distributor" "") }}
+{{- /* The name that the certificate has. */}}
+{{- if include "skald.tlsSecret" . }}{{ $host = printf "%s.%s.svc" $host .Release.Namespace }}{{ end }}
+{{- $files := include "skald.clientFiles" (list . "agent") }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -46,7 +50,13 @@ spec:
           command:
             - skald-agent
             - -kubernetes
-            - -client.url=http://{{ include "skald.fullname" . }}{{ if eq .Values.topology "cluster" }}-distributor{{ end }}:3100/loki/api/v1/push
+            - -client.url={{ include "skald.scheme" . }}://{{ $host }}:3100/loki/api/v1/push
+            {{- if include "skald.hasKeys" . }}
+            - -client.bearer-token-file=/etc/skald-client/token
+            {{- end }}
+            {{- if include "skald.tlsSecret" . }}
+            - -client.ca-file=/etc/skald-client/ca.crt
+            {{- end }}
             {{- if .Values.config.auth_enabled }}
             - {{ printf "-client.tenant-id=%s" $settings.tenant | quote }}
             {{- end }}
@@ -70,7 +80,16 @@ spec:
             - {name: logs, mountPath: /var/log/pods, readOnly: true}
             - {name: docker-logs, mountPath: {{ $docker | quote }}, readOnly: true}
             - {name: state, mountPath: /run/promtail}
+            {{- if $files }}
+            - {name: client, mountPath: /etc/skald-client, readOnly: true}
+            {{- end }}
       volumes:
+        {{- with $files }}
+        - name: client
+          projected:
+            sources:
+              {{- trim . | nindent 14 }}
+        {{- end }}
         - name: logs
           hostPath: {path: /var/log/pods}
         # With Docker as the runtime, the files in /var/log/pods are links into this folder.

@@ -3,6 +3,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "skald.metadata" (list . "") | nindent 2 }}
+  # The next upgrade reads these.
+  annotations:
+    skald/access: {{ include "skald.accessMode" . }}
+    {{- if include "skald.hasKeys" . }}
+    skald/key-secret: {{ include "skald.keySecret" . | quote }}
+    {{- end }}
 data:
   skald.yaml: |
     {{- include "skald.config" . | nindent 4 }}

@@ -12,7 +12,23 @@ spec:
       {{- include "skald.selector" . | nindent 6 }}
       app.kubernetes.io/component: headless
   podTargetLabels: [app.kubernetes.io/component]
+  {{- if or (include "skald.hasKeys" .) (include "skald.tlsSecret" .) }}
+  endpoints:
+    - port: http
+      relabelings: [{action: drop, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], regex: agent}]
+      {{- if include "skald.hasKeys" . }}
+      authorization: {credentials: {{ include "skald.tokenSource" (list . "monitoring") }}}
+      {{- end }}
+      {{- with include "skald.tlsSecret" . }}
+      scheme: https
+      tlsConfig: {serverName: {{ include "skald.host" $ | quote }}, ca: {secret: {name: {{ . | quote }}, key: ca.crt}}}
+      {{- end }}
+    # The agent's port has neither tokens nor TLS.
+    - port: http
+      relabelings: [{action: keep, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], regex: agent}]
+  {{- else }}
   endpoints: [{port: http}]
+  {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,12 +1,13 @@
 {{- /* One URL for pushes and queries: the queriers of a cluster forward pushes. */}}
 {{- $isSingle := eq .Values.topology "single" }}
+{{- $protocol := include "skald.tlsSecret" . | empty | ternary "" ", appProtocol: https" }}
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "skald.metadata" (list . "") | nindent 2 }}
 spec:
   ports:
-    - {name: http, port: 3100, targetPort: http}
+    - {name: http, port: 3100, targetPort: http{{ $protocol }}}
     {{- if $isSingle }}
     - {name: grpc, port: 9095, targetPort: grpc}
     {{- end }}
@@ -22,7 +23,7 @@ metadata:
   {{- include "skald.metadata" (list . "distributor") | nindent 2 }}
 spec:
   ports:
-    - {name: http, port: 3100, targetPort: http}
+    - {name: http, port: 3100, targetPort: http{{ $protocol }}}
     - {name: grpc, port: 9095, targetPort: grpc}
   selector:
     {{- include "skald.selector" . | nindent 4 }}

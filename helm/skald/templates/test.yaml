@@ -1,5 +1,6 @@
-# `helm test`: pushes a line and queries it.
+# `helm test`: pushes a line as the agent, and queries it as Grafana.
 {{- $isTenant := .Values.config.auth_enabled }}
+{{- $hasFiles := include "skald.clientFiles" (list . "agent") }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -20,6 +21,15 @@ spec:
   {{- with pick .Values.defaults "nodeSelector" "priorityClassName" "tolerations" }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- if $hasFiles }}
+  volumes:
+    {{- range $container, $user := dict "push" "agent" "instant-query" "grafana" }}
+    - name: {{ $container }}
+      projected:
+        sources:
+          {{- include "skald.clientFiles" (list $ $user) | trim | nindent 10 }}
+    {{- end }}
+  {{- end }}
   {{- range $name, $arguments := dict "initContainers" (list "push" "--label=job=helm-test" "--label=run=$(RUN)" "/etc/hostname")
     "containers" (list "instant-query" "vector(1) + on() (absent_over_time({job=\"helm-test\", run=\"$(RUN)\"}[5m]) or vector(0))") }}
   {{- if eq $name "containers" }}
@@ -37,6 +47,15 @@ spec:
         {{- if $isTenant }}
         - {name: LOKI_ORG_ID, value: {{ $.Values.agent.tenant | quote }}}
         {{- end }}
+        {{- if include "skald.hasKeys" $ }}
+        - {name: LOKI_BEARER_TOKEN_FILE, value: /etc/skald-client/token}
+        {{- end }}
+        {{- if include "skald.tlsSecret" $ }}
+        - {name: LOKI_CA_CERT_PATH, value: /etc/skald-client/ca.crt}
+        {{- end }}
+      {{- if $hasFiles }}
+      volumeMounts: [{name: {{ index $arguments 0 }}, mountPath: /etc/skald-client, readOnly: true}]
+      {{- end }}
       securityContext:
         {{- include "skald.containerSecurity" $ | nindent 8 }}
   {{- end }}
