@@ -1,4 +1,3 @@
-use crate::identity::Proof;
 use crate::issuer::{Issuer, issuer_of};
 use crate::passwords::{Attempt, Passwords};
 use crate::shared_keys::SharedKeys;
@@ -137,7 +136,7 @@ impl Access {
     ///
     /// # Errors
     /// The credential is wrong, or cannot be checked now. It is never taken for none.
-    pub async fn authenticate(&self, credential: &Credential<'_>, address: Option<IpAddr>) -> Result<Arc<Identity>, Denial> {
+    pub async fn authenticate(&self, credential: &Credential, address: Option<IpAddr>) -> Result<Arc<Identity>, Denial> {
         let current = self.current.load_full();
         let identity = match credential {
             Credential::None => Arc::clone(&self.anonymous),
@@ -166,19 +165,6 @@ impl Access {
         match self.passwords.is_right(&Attempt { address, user, password, hash, is_known: known.is_some() }).await? {
             true => Ok(Arc::clone(identity)),
             false => Err(Denial::WrongPassword(known.map(|(_, identity)| Arc::clone(&identity.name)))),
-        }
-    }
-
-    /// Whether the credential that proved `identity` would still be accepted.
-    pub fn still_accepts(&self, identity: &Identity) -> bool {
-        let (file, now) = (&self.current.load().file, self.clock().now());
-        match &identity.proof {
-            Proof::Nothing => true,
-            Proof::Token(hash) => file.tokens.get(hash).is_some_and(|listed| listed.name == identity.name && !listed.has_expired(now)),
-            Proof::Password(_) => file.passwords.values().any(|(_, listed)| **listed == *identity),
-            Proof::Issuer { name, url } => {
-                !identity.has_expired(now) && file.issuers.get(&**name).is_some_and(|listed| listed.url == **url)
-            }
         }
     }
 

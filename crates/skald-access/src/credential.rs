@@ -9,33 +9,33 @@ const ID_TOKEN: &str = "x-id-token";
 
 /// What a request shows to prove who sent it. It has no `Debug`, so that it cannot reach a log.
 #[derive(PartialEq, Eq)]
-pub enum Credential<'a> {
+pub enum Credential {
     None,
     /// A token or a JWT.
-    Bearer(&'a str),
+    Bearer(String),
     /// The secret is a token, a JWT or the user's password.
     Basic {
         user: String,
         secret: Vec<u8>,
     },
     /// The cookie of a browser's login.
-    Login(&'a str),
+    Login(String),
 }
 
-impl<'a> Credential<'a> {
+impl Credential {
     /// The first of `X-ID-Token`, `Authorization` and the login's cookie that is there.
     ///
     /// # Errors
     /// [`Denial::Malformed`]
-    pub fn of(headers: &'a HeaderMap) -> Result<Self, Denial> {
+    pub fn of(headers: &HeaderMap) -> Result<Self, Denial> {
         if let Some(token) = only(headers, ID_TOKEN)? {
-            return Ok(Credential::Bearer(token));
+            return Ok(Credential::Bearer(token.to_owned()));
         }
         let Some(value) = only(headers, AUTHORIZATION.as_str())? else {
-            return Ok(cookie(headers, LOGIN_COOKIE).map_or(Credential::None, Credential::Login));
+            return Ok(cookie(headers, LOGIN_COOKIE).map_or(Credential::None, |cookie| Credential::Login(cookie.to_owned())));
         };
         match value.split_once(' ') {
-            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Ok(Credential::Bearer(token.trim_start())),
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Ok(Credential::Bearer(token.trim_start().to_owned())),
             Some((scheme, encoded)) if scheme.eq_ignore_ascii_case("basic") => {
                 basic(encoded.trim_start()).ok_or(Denial::Malformed("Basic needs user:password in base64"))
             }
@@ -71,7 +71,7 @@ fn only<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Denia
     Ok(Some(value).filter(|value| !value.is_empty()))
 }
 
-fn basic<'a>(encoded: &str) -> Option<Credential<'a>> {
+fn basic(encoded: &str) -> Option<Credential> {
     let mut user = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).ok()?;
     let colon = user.iter().position(|byte| *byte == b':')?;
     let secret = user.split_off(colon + 1);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(pairs: &[(&'static str, &[u8])], want: Option<Credential<'_>>) {
+    fn check(pairs: &[(&'static str, &[u8])], want: Option<Credential>) {
         assert!(Credential::of(&headers(pairs)).ok() == want);
     }
 
@@ -97,16 +97,16 @@ mod tests {
         let basic = |user: &str, secret: &str| Some(Credential::Basic { user: user.into(), secret: secret.into() });
         check(&[], Some(Credential::None));
         check(&[("authorization", b"")], Some(Credential::None));
-        check(&[("authorization", b"bEaReR  t ")], Some(Credential::Bearer("t")));
+        check(&[("authorization", b"bEaReR  t ")], Some(Credential::Bearer("t".into())));
         check(&[("authorization", b"Basic YTpiOmM=")], basic("a", "b:c"));
         check(&[("authorization", b"Basic OnQ")], basic("", "t"));
-        check(&[("cookie", b"a=\xff"), ("cookie", b"b=1; skald_login=c")], Some(Credential::Login("c")));
+        check(&[("cookie", b"a=\xff"), ("cookie", b"b=1; skald_login=c")], Some(Credential::Login("c".into())));
     }
 
     #[test]
     fn the_id_token_goes_first_and_the_cookie_last() {
-        check(&[("authorization", b"Bearer opaque"), ("x-id-token", b"jwt")], Some(Credential::Bearer("jwt")));
-        check(&[("authorization", b"Bearer t"), ("cookie", b"skald_login=c")], Some(Credential::Bearer("t")));
+        check(&[("authorization", b"Bearer opaque"), ("x-id-token", b"jwt")], Some(Credential::Bearer("jwt".into())));
+        check(&[("authorization", b"Bearer t"), ("cookie", b"skald_login=c")], Some(Credential::Bearer("t".into())));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 mod document;
 
-use crate::identity::{ANONYMOUS, Proof};
+use crate::identity::ANONYMOUS;
 use crate::issuer::IssuerSettings;
 use crate::{Grant, Grants, Identity, Scope, Streams, Tenants, TokenHash};
 use document::{Document, GrantEntry, TokenEntry, UserEntry};
@@ -98,7 +98,7 @@ impl Reader<'_> {
         }
         match user.value.password {
             Some(hash) if is_bcrypt(&hash.value) => {
-                let identity = Identity::of_user(&name, None, Proof::Password(TokenHash::of(&hash.value)));
+                let identity = Identity::of_user(&name, None);
                 self.file.passwords.insert(name.clone(), (hash.value.into(), Arc::new(identity)));
             }
             Some(hash) => {
@@ -118,7 +118,7 @@ impl Reader<'_> {
         }
         let expires =
             token.expires.as_deref().map(|text| parse_time(text).ok_or("expires must be like 2030-12-31 or 2030-12-31T12:00:00Z"));
-        let identity = Identity::of_user(user, expires.transpose()?, Proof::Token(hash));
+        let identity = Identity::of_user(user, expires.transpose()?);
         self.file.tokens.insert(hash, Arc::new(identity)).map_or(Ok(()), |_| Err("this token is listed twice"))
     }
 

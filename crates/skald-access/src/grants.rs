@@ -1,4 +1,3 @@
-use crate::identity::Proof;
 use crate::{Identity, Scope};
 use skald_logql::exec::StreamPolicy;
 use skald_model::TenantId;
@@ -67,10 +66,7 @@ impl Grants {
     /// The grants of `caller`. One that is given to several of its groups comes several times.
     pub fn of<'a>(&'a self, caller: &'a Identity) -> impl Iterator<Item = &'a Grant> {
         let names = std::iter::once(&*caller.name).chain(caller.groups.iter().map(String::as_str));
-        let of_issuer = match &caller.proof {
-            Proof::Issuer { name, .. } => self.of_issuers.get(&**name),
-            Proof::Nothing | Proof::Token(_) | Proof::Password(_) => None,
-        };
+        let of_issuer = caller.issuer.as_deref().and_then(|issuer| self.of_issuers.get(issuer));
         names.filter_map(|name| self.named.get(name)).chain(of_issuer).flatten().map(|grant| &**grant)
     }
 

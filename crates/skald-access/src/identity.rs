@@ -1,4 +1,3 @@
-use crate::TokenHash;
 use skald_model::Timestamp;
 use std::sync::Arc;
 
@@ -12,29 +11,17 @@ pub struct Identity {
     /// Such as `corp:group:shop`.
     pub(crate) groups: Vec<String>,
     pub(crate) expires: Option<Timestamp>,
-    pub(crate) proof: Proof,
-}
-
-/// What in the access file vouches for an identity. The identity ends when that is removed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Proof {
-    Nothing,
-    Token(TokenHash),
-    /// The hash of the password's bcrypt hash.
-    Password(TokenHash),
-    Issuer {
-        name: Arc<str>,
-        url: Arc<str>,
-    },
+    /// The name of the issuer that vouches for it.
+    pub(crate) issuer: Option<Arc<str>>,
 }
 
 impl Identity {
     pub(crate) fn anonymous() -> Self {
-        Identity { name: ANONYMOUS.into(), groups: Vec::new(), expires: None, proof: Proof::Nothing }
+        Identity { name: ANONYMOUS.into(), groups: Vec::new(), expires: None, issuer: None }
     }
 
-    pub(crate) fn of_user(user: &str, expires: Option<Timestamp>, proof: Proof) -> Self {
-        Identity { name: format!("user:{user}").into(), groups: Vec::new(), expires, proof }
+    pub(crate) fn of_user(user: &str, expires: Option<Timestamp>) -> Self {
+        Identity { name: format!("user:{user}").into(), groups: Vec::new(), expires, issuer: None }
     }
 
     /// As grants, the audit log and the authors of deletes name it.
@@ -52,15 +39,12 @@ impl Identity {
     }
 
     pub fn is_anonymous(&self) -> bool {
-        self.proof == Proof::Nothing
+        *self.name == *ANONYMOUS
     }
 
     /// A name for metrics: that of a user, or of the issuer. The access file bounds their number.
     pub fn account(&self) -> &Arc<str> {
-        match &self.proof {
-            Proof::Issuer { name, .. } => name,
-            Proof::Nothing | Proof::Token(_) | Proof::Password(_) => &self.name,
-        }
+        self.issuer.as_ref().unwrap_or(&self.name)
     }
 
     pub(crate) fn has_expired(&self, now: Timestamp) -> bool {

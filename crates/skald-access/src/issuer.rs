@@ -9,7 +9,6 @@ pub(crate) use client::{ProviderClient, ProviderError};
 pub(crate) use jwt::{Claims, issuer_of};
 pub(crate) use settings::{IssuerSettings, LoginSettings};
 
-use crate::identity::Proof;
 use crate::{Denial, Identity, TokenHash};
 use keys::KeyCache;
 use quick_cache::sync::Cache;
@@ -71,7 +70,7 @@ impl Issuer {
             name: format!("{}:user:{user}", self.name).into(),
             groups: groups.iter().map(|group| self.group_name(group)).collect(),
             expires: Some(expires),
-            proof: Proof::Issuer { name: Arc::clone(&self.name), url: self.settings.url.as_str().into() },
+            issuer: Some(Arc::clone(&self.name)),
         }
     }
 }

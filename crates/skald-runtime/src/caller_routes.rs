@@ -75,7 +75,7 @@ async fn finish_login(State(access): State<Arc<Access>>, query: RawQuery, header
 
 /// Makes the browser forget its login. A copy of the cookie stays valid until it expires.
 async fn logout(State(access): State<Arc<Access>>, headers: HeaderMap) -> Response {
-    let caller = access.authenticate(&Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default()), None).await;
+    let caller = access.authenticate(&Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default().to_owned()), None).await;
     let audited = Audited { caller: caller.ok().map(|caller| Arc::clone(caller.name())), reason: None };
     (StatusCode::NO_CONTENT, [set_cookie(LOGIN_COOKIE, "", Duration::ZERO)], Extension(audited), ()).into_response()
 }

@@ -1,7 +1,7 @@
 use crate::tenancy::{TenancyError, only};
 use bytes::Bytes;
 use http::Extensions;
-use skald_access::{Access, Identity, Scope, Streams};
+use skald_access::{Access, Credential, Identity, Scope, Streams};
 use skald_logql::exec::StreamPolicy;
 use skald_model::TenantId;
 use std::sync::{Arc, OnceLock};
@@ -29,9 +29,20 @@ pub(crate) struct Terms {
 
 pub(crate) struct PermittedCaller {
     pub(crate) access: Arc<Access>,
+    pub(crate) credential: Credential,
     pub(crate) identity: Arc<Identity>,
     /// What the request relies on.
     pub(crate) granted: Vec<(Scope, TenantId, Streams)>,
+}
+
+impl PermittedCaller {
+    async fn is_still_allowed(&self) -> bool {
+        let Ok(identity) = self.access.authenticate(&self.credential, None).await else { return false };
+        let is_granted = |(scope, tenant, streams): &(Scope, TenantId, Streams)| {
+            self.access.with_grants(|grants| grants.streams(&identity, *scope, tenant)).is_some_and(|now| now.cover(streams))
+        };
+        self.granted.iter().all(is_granted)
+    }
 }
 
 impl Default for Terms {
@@ -86,12 +97,9 @@ impl Permit {
 
     /// Completes soon after the credential has ended, or a grant that the request relies on has been removed or narrowed.
     pub async fn revoked(&self) {
-        let Some(PermittedCaller { access, identity, granted }) = &self.0.caller else { return std::future::pending().await };
-        let is_granted = |(scope, tenant, streams): &(Scope, TenantId, Streams)| {
-            access.with_grants(|grants| grants.streams(identity, *scope, tenant)).is_some_and(|now| now.cover(streams))
-        };
-        while access.still_accepts(identity) && granted.iter().all(is_granted) {
-            access.clock().sleep(RECHECK_PERIOD).await;
+        let Some(caller) = &self.0.caller else { return std::future::pending().await };
+        while caller.is_still_allowed().await {
+            caller.access.clock().sleep(RECHECK_PERIOD).await;
         }
     }
 

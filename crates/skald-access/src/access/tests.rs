@@ -26,16 +26,12 @@ impl Server {
         self.access.reload()
     }
 
-    fn identify(&self, credential: Credential<'_>) -> Result<Arc<Identity>, Denial> {
-        self.world.spawner.run(self.access.authenticate(&credential, None))
-    }
-
-    fn name(&self, credential: Credential<'_>) -> Result<String, Denial> {
-        self.identify(credential).map(|identity| identity.name().to_string())
+    fn name(&self, credential: Credential) -> Result<String, Denial> {
+        self.world.spawner.run(self.access.authenticate(&credential, None)).map(|identity| identity.name().to_string())
     }
 }
 
-fn basic(user: &str, secret: &str) -> Credential<'static> {
+fn basic(user: &str, secret: &str) -> Credential {
     Credential::Basic { user: user.into(), secret: secret.into() }
 }
 
@@ -48,27 +44,24 @@ fn users(token: &str, password: &str) -> String {
 fn a_credential_is_that_of_a_caller_or_wrong() {
     let server = Server::new(&users("token", "secret"));
     assert_eq!(server.name(Credential::None).unwrap(), "anonymous");
-    assert_eq!(server.name(Credential::Bearer("token")).unwrap(), "user:agent");
+    assert_eq!(server.name(Credential::Bearer("token".into())).unwrap(), "user:agent");
     assert_eq!(server.name(basic("ana", "token")).unwrap(), "user:agent");
     assert_eq!(server.name(basic("ana", "secret")).unwrap(), "user:ana");
-    assert_eq!(server.name(Credential::Bearer("secret")), Err(Denial::UnknownToken));
-    assert_eq!(server.name(Credential::Bearer(&TokenHash::of("token").to_string())), Err(Denial::UnknownToken));
-    assert_eq!(server.name(Credential::Login("made up")), Err(Denial::LoginEnded));
+    assert_eq!(server.name(Credential::Bearer("secret".into())), Err(Denial::UnknownToken));
+    assert_eq!(server.name(Credential::Bearer(TokenHash::of("token").to_string())), Err(Denial::UnknownToken));
+    assert_eq!(server.name(Credential::Login("made up".into())), Err(Denial::LoginEnded));
     let (known, unknown) = (server.name(basic("ana", "")).unwrap_err(), server.name(basic("agent", "secret")).unwrap_err());
     assert_eq!((known.to_string(), known.status()), (unknown.to_string(), unknown.status()));
 }
 
 #[test]
-fn an_identity_ends_with_its_credential() {
+fn a_password_ends_with_its_hash_and_a_token_with_its_time() {
     let server = Server::new(&users("token", "secret"));
-    let [agent, ana] = [Credential::Bearer("token"), basic("ana", "secret")].map(|credential| server.identify(credential).unwrap());
-    assert!(server.access.still_accepts(&agent) && server.access.still_accepts(&ana));
+    assert!(server.name(basic("ana", "secret")).is_ok());
     assert!(server.change(&users("token", "other")).unwrap());
-    assert!(server.access.still_accepts(&agent) && !server.access.still_accepts(&ana));
-    assert!(server.name(basic("ana", "secret")).is_err());
+    assert!(server.name(basic("ana", "secret")).is_err() && server.name(basic("ana", "other")).is_ok());
     server.world.clock.advance(Duration::from_secs(86_400));
-    assert!(!server.access.still_accepts(&agent));
-    assert_eq!(server.name(Credential::Bearer("token")), Err(Denial::Expired("user:agent".into())));
+    assert_eq!(server.name(Credential::Bearer("token".into())), Err(Denial::Expired("user:agent".into())));
 }
 
 #[test]
@@ -77,7 +70,7 @@ fn a_bad_reload_keeps_the_old_file() {
     let server = Server::new(&text);
     for wrong in ["", "users: 5", "issuers: {k: {url: 'https://k', audiences: [a], ca_file: /none}}"] {
         assert!(server.change(wrong).is_err() && server.access.is_stale());
-        assert_eq!(server.name(Credential::Bearer("token")).unwrap(), "user:agent");
+        assert_eq!(server.name(Credential::Bearer("token".into())).unwrap(), "user:agent");
     }
     assert!(!server.change(&text).unwrap() && !server.access.is_stale());
 }

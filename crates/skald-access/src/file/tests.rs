@@ -32,8 +32,7 @@ fn tenant(id: &str) -> TenantId {
 }
 
 fn of_corp(name: &str, groups: &[&str]) -> Identity {
-    let proof = Proof::Issuer { name: "corp".into(), url: "https://id.example".into() };
-    Identity { name: name.into(), groups: groups.iter().map(ToString::to_string).collect(), expires: None, proof }
+    Identity { name: name.into(), groups: groups.iter().map(ToString::to_string).collect(), expires: None, issuer: Some("corp".into()) }
 }
 
 #[test]

@@ -166,7 +166,8 @@ fn add_parameters(record: &mut AuditRecord, route: &Route, encoded: &[u8]) {
     let is_recorded = |name: &&'static str| *name != "query" || route.needs != Needs::Tenant(Scope::Delete);
     for (name, value) in form_urlencoded::parse(encoded) {
         let Some(name) = PARAMETERS.into_iter().find(|known| *known == name).filter(is_recorded) else { continue };
-        let value = if name == "store" { without_credentials(&value).to_string().into() } else { value };
+        // A URL may have a password, or a signature as its query.
+        let value = if name == "store" { without_credentials(&value).split('?').take(1).collect() } else { value };
         let text = record.parameters.entry(name).or_default();
         if text.len() < PARAMETER_BYTES_MAX {
             text.push_str(if text.is_empty() { "" } else { "\n" });

@@ -37,11 +37,9 @@ impl BrowserRules {
             return Ok(());
         }
         let host = head.uri.authority().map_or_else(|| text(headers, "host").unwrap_or_default(), |authority| authority.as_str());
-        // A browser names its origin in every websocket. A proxy that leaves it out, as Grafana's does, has checked it.
-        let is_proxied = route.action == Action::Tail && headers.contains_key("sec-websocket-key") && !headers.contains_key("origin");
         let only_reads = matches!(head.method, Method::GET | Method::HEAD) && !route.changes() && route.action != Action::Tail;
         let why = match text(headers, "sec-fetch-site") {
-            _ if self.is_loopback && !is_proxied && !self.is_own_name(name_of(host)) => REBOUND,
+            _ if self.is_loopback && !is_proxied(headers) && !self.is_own_name(name_of(host)) => REBOUND,
             _ if only_reads => return Ok(()),
             Some("same-origin" | "none") => return Ok(()),
             site => match text(headers, "origin") {
@@ -75,6 +73,14 @@ impl BrowserRules {
 fn is_of_browser(headers: &HeaderMap) -> bool {
     let has = |name: &'static str| headers.contains_key(name);
     has("origin") || has("sec-fetch-site") || (has("accept-language") && !has("sec-fetch-mode")) || has_browsers_agent(headers)
+}
+
+/// Goes by what no page can make its browser send to a rebound name, which has no TLS.
+fn is_proxied(headers: &HeaderMap) -> bool {
+    let has = |name: &'static str| headers.contains_key(name);
+    let is_forwarded = ["forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"].into_iter().any(has);
+    // A page can add no header to a websocket, nor keep its origin out. Grafana's proxy removes the origin.
+    has("via") || (is_forwarded && has("sec-fetch-site")) || (has("sec-websocket-key") && (is_forwarded || !has("origin")))
 }
 
 fn has_browsers_agent(headers: &HeaderMap) -> bool {
@@ -154,6 +160,8 @@ mod tests {
             "host: a.localhost|sec-fetch-site: none",
             "host: LOGS.test:80|origin: http://logs.test",
             "host: 127.0.0.1:3100|origin: https://proxy.test|sec-fetch-site: same-origin",
+            "host: proxy.test|origin: https://proxy.test|sec-fetch-site: same-origin|x-forwarded-proto: https",
+            "host: proxy.test|origin: http://proxy.test|via: 1.1 proxy",
             "host: 127.0.0.1:3100|origin: http://proxy.test|x-forwarded-host: proxy.test",
             "host: 127.0.0.1:3100|origin: https://tools.test:8443|sec-fetch-site: cross-site",
             "host: 127.0.0.1:3100|origin: https://logs.test:1234",
@@ -166,6 +174,8 @@ mod tests {
     fn a_rebound_name_reaches_nothing_on_loopback() {
         check("127.0.0.1", &format!("host: rebound.test:3100|origin: http://rebound.test:3100|{CHROME}"), "");
         check("127.0.0.1", "host: localhost.rebound.test|origin: http://localhost.rebound.test|x-forwarded-host: localhost", "");
+        // Only a proxy can have added this to the websocket.
+        check("127.0.0.1", "host: rebound.test|origin: http://rebound.test|x-forwarded-for: 192.0.2.1", "t");
         check("0.0.0.0", &format!("host: any.test:3100|origin: http://any.test:3100|{CHROME}"), "qptf");
     }
 

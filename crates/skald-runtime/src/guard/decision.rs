@@ -36,7 +36,9 @@ impl Decider {
         let credential = Credential::of(&head.headers)?;
         let identity = access.authenticate(&credential, address(head)).await?;
         match access.with_grants(|grants| self.granted(grants, &identity, route.needs, credential.user_name(), head)) {
-            Ok(granted) => self.of_caller(PermittedCaller { access: Arc::clone(access), identity: Arc::clone(&identity), granted }, head),
+            Ok(granted) => {
+                self.of_caller(PermittedCaller { access: Arc::clone(access), credential, identity: Arc::clone(&identity), granted }, head)
+            }
             // A credential may help.
             Err(refusal) if identity.is_anonymous() && refusal.status == StatusCode::FORBIDDEN => Err(Denial::NoCredential.into()),
             Err(refusal) => Err(refusal),

@@ -148,11 +148,11 @@ fn a_permit_is_revoked_when_its_grant_narrows() {
 #[test]
 fn records_have_the_parameters_that_are_no_secrets() {
     let server = Server::new(|_| ());
-    server.ask("GET /loki/api/v1/series?match[]=a&match[]=b&token=secret", &[ONE, ("x-forwarded-for", "192.0.2.1")], "");
-    server.ask("POST /loki/api/v1/delete?query=secret&start=1", &[TWO, (TENANT, "b")], "");
+    server.ask("GET /loki/api/v1/series?match[]=a&match[]=b&token=hunter2", &[ONE, ("x-forwarded-for", "192.0.2.1")], "");
+    server.ask("POST /loki/api/v1/delete?query=hunter2&start=1", &[TWO, (TENANT, "b")], "");
     server.ask("POST /log_level", &[TWO], "log_level=debug");
-    server.ask("POST /ring?store=s3://key:secret@bucket", &[TWO], "");
-    server.ask("POST /loki/api/v1/delete?query=secret", &[ONE], "");
+    server.ask("POST /ring?store=s3://key:hunter2@bucket?sig=hunter2", &[TWO], "");
+    server.ask("POST /loki/api/v1/delete?query=hunter2", &[ONE], "");
     server.ask("POST /loki/api/v1/push", &[ONE], "");
     let records = server.records();
     let column = |name: &str| records.iter().map(|record| record[name].clone()).collect::<Value>();
@@ -161,7 +161,7 @@ fn records_have_the_parameters_that_are_no_secrets() {
     assert_eq!(column("tenant"), json!(["a", "b", null, null, null]));
     assert_eq!([&column("parameters")[0], &column("parameters")[2]], [&json!({"match[]": "a\nb"}), &json!({"log_level": "debug"})]);
     assert_eq!(records[0]["forwarded_for"], "192.0.2.1");
-    assert!(!json!(records).to_string().contains("secret"), "{records:?}");
+    assert!(!json!(records).to_string().contains("hunter2"), "{records:?}");
 }
 
 #[test]
