@@ -15,10 +15,11 @@ use http::{HeaderMap, StatusCode, header};
 use prometheus_client::registry::Registry;
 use skald_config::DistributorConfig;
 use skald_config::{Limits, TenantLimits};
+use skald_logql::exec::StreamPolicy;
 use skald_model::TenantId;
 use skald_model::seam::{Clock, CpuPool, run_on_pool};
 use skald_rpc::{Durability, Ingester, PushBatch, PushError};
-use skald_runtime::tenancy::RequestTenants;
+use skald_runtime::Permit;
 use std::sync::Arc;
 
 /// Decodes, validates and normalises pushes and forwards them to the ingester. Stores no entries.
@@ -92,18 +93,20 @@ impl Distributor {
     }
 }
 
-/// A tenant and its limits at the time of the push.
+/// A tenant, its limits at the time of the push, and the streams that the caller may write.
 #[derive(Clone)]
 struct TenantContext {
     tenant: TenantId,
     limits: Arc<Limits>,
+    policy: Option<StreamPolicy>,
 }
 
 impl Inner {
     async fn take(self: &Arc<Self>, route: Route<'_>, parts: &Parts, body: Body) -> Result<PushDurability, PushFailure> {
-        let (tenant, headers) = (RequestTenants::found(&parts.extensions).tenant()?, &parts.headers);
+        let (permit, headers) = (Permit::found(&parts.extensions), &parts.headers);
+        let tenant = permit.tenant()?;
         tracing::Span::current().record("tenant", tenant.as_str());
-        let ctx = TenantContext { limits: self.limits.limits(&tenant), tenant };
+        let ctx = TenantContext { limits: self.limits.limits(&tenant), policy: permit.policy(&tenant).cloned(), tenant };
         let mut held = Reservation::new(&self.in_flight);
         let mut head = Head::read(route, headers)?;
         let too_large = |failure| self.count_too_large(&ctx.tenant, route.sender(), headers, failure);
@@ -144,7 +147,8 @@ impl Inner {
         let backfill = head.backfill.as_deref();
         let now = self.clock.now();
         let sender = if matches!(head.format.content, Content::OtlpJson | Content::OtlpProtobuf) { Sender::Otlp } else { Sender::Loki };
-        let mut intake = Intake::new(&ctx.tenant, &ctx.limits, &self.identities, backfill, sender, &mut held, now);
+        let mut intake =
+            Intake::new(&ctx.tenant, &ctx.limits, &self.identities, backfill, sender, &mut held, now).within(ctx.policy.as_ref());
         match head.format.content {
             Content::Json(schema) => json::read(&opened, schema, &mut intake)?,
             Content::Snappy | Content::Protobuf => protobuf::read(&opened, &mut intake)?,
@@ -178,7 +182,7 @@ impl Inner {
     }
 
     fn take_tokens(&self, ctx: &TenantContext, sender: Sender, stored: Amount) -> Result<(), PushFailure> {
-        let TenantContext { tenant, limits } = ctx;
+        let TenantContext { tenant, limits, .. } = ctx;
         match self.rates.take(tenant, stored.bytes, limits, self.clock.monotonic()) {
             Ok(fill) => {
                 self.metrics.rate_limiter_fill(tenant, fill);

@@ -8,30 +8,26 @@ use crate::error::PushFailure;
 use crate::head::Route;
 use crate::http::RETRY_AFTER;
 use crate::otlp::answer::{Exported, PartialSuccess};
-use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::response::Response;
-use axum::routing::post;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use http_body_util::{BodyExt, Full};
 use prost::Message;
 use skald_proto::logproto::PushResponse;
 use skald_rpc::grpc_code;
-use skald_runtime::retry_later;
 use skald_runtime::tenancy::TenancyError;
+use skald_runtime::{Routes, retry_later, route};
 use tonic::{Code, Status};
 
-const PUSH: &str = "/logproto.Pusher/Push";
-const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const ENCODINGS: HeaderValue = HeaderValue::from_static("identity,gzip,zstd");
 
 impl Distributor {
     /// Both services, for the gRPC port.
-    pub fn grpc_routes(&self) -> Router {
-        Router::new().route(PUSH, post(push)).route(EXPORT, post(export)).with_state(self.clone())
+    pub fn grpc_routes(&self) -> Routes {
+        Routes::new().on(&route::GRPC_PUSH, push).on(&route::GRPC_OTLP_PUSH, export).with_state(self.clone())
     }
 }
 

@@ -3,24 +3,19 @@
 use crate::distributor::{Distributor, PushDurability};
 use crate::error::PushFailure;
 use crate::otlp::answer::RpcStatus;
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
-use axum::routing::post;
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use prost::Message;
 use skald_rpc::Durability;
+use skald_runtime::{Routes, route};
 use std::time::Duration;
 
 impl Distributor {
     /// `POST /loki/api/v1/push`, `POST /api/prom/push` and `POST /otlp/v1/logs`.
-    pub fn routes(&self) -> Router {
-        Router::new()
-            .route("/loki/api/v1/push", post(push))
-            .route("/api/prom/push", post(push))
-            .route("/otlp/v1/logs", post(export))
-            .with_state(self.clone())
+    pub fn routes(&self) -> Routes {
+        Routes::new().on(&route::PUSH, push).on(&route::OTLP_PUSH, export).with_state(self.clone())
     }
 }
 

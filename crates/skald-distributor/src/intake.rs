@@ -7,9 +7,12 @@ use crate::level::{LevelDetector, normalise};
 use crate::metadata::{MetadataError, MetadataLevel, Order, Pairs};
 use crate::metrics::Amount;
 use crate::stream::StreamBuilder;
-use crate::validate::{BlockedResponse, Fault, Refusals, Refused, Window, blocked, check_enforced, check_entry, check_labels, exact_size};
+use crate::validate::{
+    BlockedResponse, Fault, Refusals, Refused, Window, blocked, check_enforced, check_entry, check_granted, check_labels, exact_size,
+};
 use rustc_hash::{FxHashMap, FxHashSet};
 use skald_config::Limits;
+use skald_logql::exec::StreamPolicy;
 use skald_model::{Day, Labels, TenantId, Timestamp};
 use skald_rpc::PushBatch;
 
@@ -34,6 +37,7 @@ const METADATA_CELLS_PER_NAME: usize = 64;
 pub struct Intake<'a> {
     tenant: &'a TenantId,
     limits: &'a Limits,
+    policy: Option<&'a StreamPolicy>,
     identities: &'a IdentityCache,
     backfill: Option<&'a str>,
     sender: Sender,
@@ -119,6 +123,7 @@ impl<'a> Intake<'a> {
         Intake {
             tenant,
             limits,
+            policy: None,
             identities,
             backfill,
             sender,
@@ -138,6 +143,11 @@ impl<'a> Intake<'a> {
             taken: ValidatedPush::default(),
             refusals: Refusals::default(),
         }
+    }
+
+    /// Refuses the streams outside `policy`.
+    pub fn within(self, policy: Option<&'a StreamPolicy>) -> Self {
+        Intake { policy, ..self }
     }
 
     /// Maximum metadata pairs per entry. Further ones only need to be counted.
@@ -214,11 +224,14 @@ impl<'a> Intake<'a> {
         if self.blocked.is_some() {
             return Ok(Err("blocked_ingestion"));
         }
-        let Some(shard) = self.backfill else {
-            return Ok(Ok(labels.clone()));
+        let stored = match self.backfill {
+            Some(shard) => {
+                let pairs = labels.iter().chain([(BACKFILL, "true"), (BACKFILL_SHARD, shard)]);
+                Labels::from_pairs(pairs).expect("neither label was there before")
+            }
+            None => labels.clone(),
         };
-        let pairs = labels.iter().chain([(BACKFILL, "true"), (BACKFILL_SHARD, shard)]);
-        Ok(Ok(Labels::from_pairs(pairs).expect("neither label was there before")))
+        Ok(check_granted(&stored, self.policy).map(|()| stored).map_err(|refused| self.refuse(refused)))
     }
 
     /// Counts upcoming entries.

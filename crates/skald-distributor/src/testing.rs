@@ -1,16 +1,19 @@
 //! A distributor with a recording ingester, for tests.
 
 use crate::Distributor;
+use axum::Router;
 use axum::body::{Body, to_bytes};
 use futures::future::BoxFuture;
 use http::{HeaderMap, Request};
 use prometheus_client::registry::Registry;
-use skald_config::{DistributorConfig, Limits};
+use skald_access::Access;
+use skald_config::{Config, DistributorConfig, Limits};
 use skald_model::StreamRows;
 use skald_model::Timestamp;
 use skald_model::seam::{Clock, CpuPool, Job};
-use skald_runtime::tenancy::identified;
-use skald_testkit::FakeIngester;
+use skald_runtime::{Guard, Routes, identified};
+use skald_testkit::{FakeIngester, SimWorld};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -55,6 +58,7 @@ pub struct Server {
     pub pool: Arc<InlinePool>,
     pub distributor: Distributor,
     registry: Registry,
+    guard: Option<Guard>,
 }
 
 pub struct Answer {
@@ -73,7 +77,23 @@ impl Server {
         let (ingester, clock, pool) = (Arc::<FakeIngester>::default(), Arc::<TestClock>::default(), Arc::<InlinePool>::default());
         let mut registry = Registry::with_prefix("skald");
         let distributor = Distributor::new(config, Arc::new(limits), ingester.clone(), clock.clone(), pool.clone(), &mut registry);
-        Server { ingester, clock, pool, distributor, registry }
+        Server { ingester, clock, pool, distributor, registry, guard: None }
+    }
+
+    /// With an access file that lets everybody write the streams of tenant `t` that match `selector`.
+    pub fn granting(selector: &str) -> Self {
+        let (world, path, mut config) = (SimWorld::new(1), Path::new("/access.yaml"), Config { auth_enabled: true, ..Config::default() });
+        world.disk.plant(path, format!("grants: [{{to: [anonymous], scopes: [write], tenants: [t], streams: ['{selector}']}}]").as_bytes());
+        config.access.file = Some(path.into());
+        let guard = Guard::new(&config, Access::load(&config, world.seams()).expect("a valid file"));
+        Server { guard: Some(guard), ..Server::new(Limits::default()) }
+    }
+
+    pub fn guarded(&self, routes: Routes) -> Router {
+        match &self.guard {
+            Some(guard) => guard.router(routes),
+            None => identified(routes, true),
+        }
     }
 
     pub fn send(&self, path: &str, headers: &[(&str, &str)], body: impl Into<Body>) -> Answer {
@@ -83,7 +103,7 @@ impl Server {
         }
         let request = request.body(body.into()).expect("a request");
         futures::executor::block_on(async {
-            let response = identified(self.distributor.routes(), true).oneshot(request).await.expect("routers do not fail");
+            let response = self.guarded(self.distributor.routes()).oneshot(request).await.expect("routers do not fail");
             let (status, headers) = (response.status().as_u16(), response.headers().clone());
             let bytes = to_bytes(response.into_body(), usize::MAX).await.expect("an answer in memory").to_vec();
             Answer { status, body: String::from_utf8_lossy(&bytes).into_owned(), bytes, headers }

@@ -5,6 +5,7 @@ use crate::metadata::{MetadataNameError, NAMES_MAX, Pairs};
 use jiff::tz::TimeZone;
 use rustc_hash::FxHashMap;
 use skald_config::Limits;
+use skald_logql::exec::StreamPolicy;
 use skald_model::{Labels, TenantId, Timestamp};
 
 /// Why a stream was refused: the reason for metrics and the message for the client.
@@ -79,6 +80,17 @@ pub fn check_enforced(labels: &Labels, tenant: &TenantId, limits: &Limits) -> Re
         "missing_enforced_labels",
         format!("missing required labels '{missing}' for user '{tenant}' for stream '{labels}' (policy: '')"),
     )
+}
+
+/// Checks the labels under which a stream would be stored against the caller's policy.
+///
+/// # Errors
+/// When there is a policy, and the stream is outside it.
+pub fn check_granted(labels: &Labels, policy: Option<&StreamPolicy>) -> Result<(), Refused> {
+    if policy.is_none_or(|policy| policy.allows(labels)) {
+        return Ok(());
+    }
+    refused("stream_not_granted", format!("stream '{labels}' is not among the streams that you may write; GET /whoami lists them"))
 }
 
 /// The range of accepted timestamps.

@@ -1,4 +1,3 @@
-use crate::grpc::{EXPORT, PUSH};
 use crate::otlp::answer::{Exported, PartialSuccess};
 use crate::testing::{NOW, Server};
 use axum::body::Body;
@@ -8,18 +7,21 @@ use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
+use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
 use skald_config::{ByteSize, DistributorConfig, Limits};
 use skald_model::ErrorKind;
 use skald_proto::logproto::PushResponse;
 use skald_proto::loki::v1;
 use skald_rpc::{PushError, Refusal};
-use skald_runtime::tenancy::identified;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 use tower::ServiceExt;
+
+const PUSH: &str = "/logproto.Pusher/Push";
+const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
 fn request(lines: &[&str]) -> Vec<u8> {
     let text = |text: &str| Some(AnyValue { value: Some(Value::StringValue(text.to_owned())) });
@@ -46,7 +48,7 @@ fn call(server: &Server, headers: &[(&str, &str)], body: Vec<u8>) -> Result<Expo
 fn call_method<T: Message + Default>(method: &str, server: &Server, headers: &[(&str, &str)], body: Vec<u8>) -> Result<T, Status> {
     let request = Request::post(method).header("content-type", "application/grpc").header("x-scope-orgid", "t");
     let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-    let response = identified(server.distributor.grpc_routes(), true).oneshot(request.body(Body::from(body)).expect("a request"));
+    let response = server.guarded(server.distributor.grpc_routes()).oneshot(request.body(Body::from(body)).expect("a request"));
     let (head, body) = futures::executor::block_on(response).expect("routers do not fail").into_parts();
     assert_eq!((head.status.as_u16(), head.headers["content-type"].as_bytes()), (200, &b"application/grpc"[..]));
     assert_eq!(head.headers["grpc-accept-encoding"], "identity,gzip,zstd");
@@ -189,7 +191,46 @@ fn what_is_no_call_is_refused() {
     let request =
         Request::post(EXPORT).header("content-type", "application/grpc").body(Body::from(frame(false, &message))).expect("a request");
     let response =
-        futures::executor::block_on(identified(server.distributor.grpc_routes(), true).oneshot(request)).expect("routers do not fail");
+        futures::executor::block_on(server.guarded(server.distributor.grpc_routes()).oneshot(request)).expect("routers do not fail");
     let status = Status::from_header_map(response.headers()).expect("a status");
     assert_eq!((status.code(), status.message()), (Code::Unauthenticated, "no org id"));
+}
+
+#[test]
+fn every_protocol_refuses_streams_outside_the_policy_and_stores_the_rest() {
+    let (mut loki, mut otlp) = (v1::PushRequest::default(), ExportLogsServiceRequest::default());
+    for (service, lines) in [("bank", &["two", "three"][..]), ("shop", &["one"])] {
+        let stream = v1::PushRequest::decode(&push(lines)[..]).expect("a push").streams.remove(0);
+        loki.streams.push(v1::Stream { labels: format!("{{service_name=\"{service}\"}}").into(), ..stream });
+        let value = Some(AnyValue { value: Some(Value::StringValue(service.to_owned())) });
+        let attributes = vec![KeyValue { key: "service.name".to_owned(), value, ..KeyValue::default() }];
+        let logs = ExportLogsServiceRequest::decode(&request(lines)[..]).expect("an export").resource_logs.remove(0);
+        otlp.resource_logs.push(ResourceLogs { resource: Some(Resource { attributes, ..Resource::default() }), ..logs });
+    }
+    let (loki, otlp, server) = (loki.encode_to_vec(), otlp.encode_to_vec(), Server::granting(r#"{service_name="shop"}"#));
+    let why = r#"stream '{service_name="bank"}' is not among the streams that you may write; GET /whoami lists them"#;
+    let check_stored = || {
+        let stored = server.stored();
+        assert!(stored.len() == 1 && stored[0].starts_with(r#"{service_name="shop"} 0 one"#), "{stored:?}");
+    };
+
+    let answer = server.send_proto(&loki);
+    assert_eq!((answer.status, answer.body), (400, format!("{why}\n")));
+    check_stored();
+
+    let answer = server.send("/otlp/v1/logs", &[("content-type", "application/x-protobuf"), ("x-scope-orgid", "t")], otlp.clone());
+    assert!(answer.status == 400 && answer.body.ends_with(why), "{} {}", answer.status, answer.body);
+    check_stored();
+
+    let status = call_method::<PushResponse>(PUSH, &server, &[], frame(false, &loki)).expect_err("one stream is refused");
+    assert_eq!((status.code(), status.message()), (Code::InvalidArgument, why));
+    check_stored();
+
+    let partial = PartialSuccess { rejected_log_records: 2, error_message: why.to_owned() };
+    assert_eq!(call(&server, &[], frame(false, &otlp)).expect("a partial success").partial_success, Some(partial));
+    check_stored();
+
+    for format in ["loki", "otlp"] {
+        server.check_metric(&format!(r#"skald_discarded_samples_total{{reason="stream_not_granted",tenant="t",format="{format}"}} 4"#));
+    }
 }

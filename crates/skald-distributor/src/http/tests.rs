@@ -553,3 +553,22 @@ proptest! {
         server.check_metric("skald_distributor_inflight_bytes 0");
     }
 }
+
+#[test]
+fn a_policy_judges_the_labels_as_they_would_be_stored() {
+    for (granted, labels, metadata, backfill, is_stored) in [
+        (r#"{service_name="a"}"#, r#"{"app":"a"}"#, "", "", true),
+        (r#"{service_name="a"}"#, r#"{"app":"a","service":"b"}"#, "", "", false),
+        (r#"{service_name="a"}"#, r#"{"app":"b"}"#, r#"{"service_name":"a"}"#, "", false),
+        (r#"{service_name="a"}"#, r#"{"app":"b","__pattern__":"b"}"#, "", "", false),
+        (r#"{__backfill__=""}"#, r#"{"app":"a"}"#, "", "", true),
+        (r#"{__backfill__=""}"#, r#"{"app":"a"}"#, "", "7", false),
+        (r#"{__backfill_shard__="7"}"#, r#"{"app":"a"}"#, "", "7", true),
+    ] {
+        let server = Server::granting(granted);
+        let headers = [("content-type", "application/json"), ("x-scope-orgid", "t"), ("x-loki-backfill-shard", backfill)];
+        let answer = server.send("/loki/api/v1/push", &headers, body(labels, &[(0, "x", metadata)]));
+        let found = (answer.status, answer.body.contains("not among the streams that you may write"), server.stored().len());
+        assert_eq!(found, if is_stored { (204, false, 1) } else { (400, true, 0) }, "{granted} {labels} {}", answer.body);
+    }
+}
