@@ -1,5 +1,6 @@
 //! The book: a versioned document with all of a store's delete requests.
 
+use crate::authors::Authors;
 use crate::{Cancellation, Hold, Request};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,8 @@ pub struct Book {
     /// Oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cancellations: Vec<Cancellation>,
+    #[serde(default, skip_serializing_if = "Authors::is_empty")]
+    pub(crate) authors: Authors,
     /// Fields from later versions, preserved in the next book.
     #[serde(flatten)]
     later: serde_json::Map<String, serde_json::Value>,
@@ -98,6 +101,14 @@ impl Book {
         Book { number: self.number + 1, put: id.to_owned(), ..self }
     }
 
+    /// Forgets the authors of records that are gone.
+    pub(crate) fn prune_authors(&mut self) {
+        let cancelled = || self.cancellations.iter().map(|cancelled| (&cancelled.tenant, &cancelled.id));
+        self.authors.requests.keep(self.requests.iter().map(|request| (&request.tenant, &request.id)).chain(cancelled()));
+        self.authors.holds.keep(self.holds.iter().map(|hold| (&hold.tenant, &hold.id)));
+        self.authors.cancellations.keep(cancelled());
+    }
+
     pub(crate) fn has_change(&self, id: &str) -> bool {
         self.changes.iter().any(|change| change == id)
     }
@@ -136,6 +147,26 @@ mod tests {
         }
         let next = String::from_utf8(text).expect("it is JSON").replace(r#""number":7"#, r#""number":8"#);
         assert_eq!(Book::parse(8, next.as_bytes()).expect("it is sound").holds, book.holds);
+    }
+
+    #[test]
+    fn a_book_without_authors_is_written_as_before_them() {
+        let request = r#"{"number":3,"id":"a","tenant":"t","query":"{a=\"b\"}","start":1,"end":2,"created":3,"removed":0}"#;
+        let hold = r#"{"id":"b","tenant":"t","start":1,"end":2,"reason":"r","created":3}"#;
+        let cancellation = r#"{"id":"c","tenant":"t","start":1,"end":2,"at":3,"book":7}"#;
+        let body = format!(
+            r#"{{"number":7,"put":"x","changes":["x"],"last_request":3,"requests":[{request}],"holds":[{hold}],"cancellations":[{cancellation}]"#
+        );
+        let text = [body.as_bytes(), ending(7, body.as_bytes()).as_bytes()].concat();
+        let mut book = Book::parse(7, &text).expect("it is sound");
+        book.prune_authors();
+        assert_eq!(book.encode().expect("it is JSON"), text);
+
+        // Authors add one top-level field, which the earlier writers copy.
+        book.authors.holds.add(&book.holds[0].tenant, "b", Some("user:ana"));
+        let body = format!(r#"{body},"authors":{{"requests":{{}},"holds":{{"t/b":"user:ana"}},"cancellations":{{}}}}"#);
+        let text = [body.as_bytes(), ending(7, body.as_bytes()).as_bytes()].concat();
+        assert_eq!((book.encode().expect("it is JSON"), Book::parse(7, &text).expect("it is sound")), (text, book));
     }
 
     #[test]

@@ -4,13 +4,12 @@ mod holds;
 mod time;
 
 use crate::deletion::{NoLogQuery, has_stages};
+use crate::requester::Requester;
 use crate::service::{Deletes, DeletesError};
 use crate::{Count, CountError, EntryCounter};
-use axum::Router;
 use axum::body::HttpBody as _;
 use axum::extract::{Request as HttpRequest, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use serde_json::{Value, json};
@@ -19,8 +18,8 @@ use skald_logql::units::{format_go_duration, parse_go_duration};
 use skald_model::seam::Clock;
 use skald_model::{ErrorKind, TenantId, TimeRange, Timestamp};
 use skald_rpc::http_status;
-use skald_runtime::tenancy::{RequestTenants, TenancyError};
-use skald_runtime::{chain, dry_run, query_of};
+use skald_runtime::tenancy::TenancyError;
+use skald_runtime::{Permit, Routes, chain, dry_run, query_of, route};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -48,13 +47,16 @@ pub fn routes(
     limits: Arc<dyn TenantLimits>,
     clock: Arc<dyn Clock>,
     cancel_period: Duration,
-) -> Router {
-    let calls = get(list).post(create).put(create).delete(cancel);
-    Router::new()
-        .route("/loki/api/v1/delete", calls)
-        .route("/loki/api/v1/delete/count", get(count))
-        .route("/loki/api/v1/delete/receipt", get(receipt))
-        .route("/loki/api/v1/holds", get(holds::list).post(holds::create).delete(holds::release))
+) -> Routes {
+    Routes::new()
+        .on(&route::LIST_DELETES, list)
+        .on(&route::CREATE_DELETE, create)
+        .on(&route::CANCEL_DELETE, cancel)
+        .on(&route::COUNT_DELETE, count)
+        .on(&route::DELETE_RECEIPT, receipt)
+        .on(&route::LIST_HOLDS, holds::list)
+        .on(&route::CREATE_HOLD, holds::create)
+        .on(&route::RELEASE_HOLD, holds::release)
         .with_state(Api { deletes, counter, limits, clock, cancel_period })
 }
 
@@ -77,10 +79,10 @@ impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let (status, text) = match &self {
             Refused::Tenancy(error) => (error.status(), error.body()),
-            Refused::Disabled => (StatusCode::FORBIDDEN, self.to_string()),
+            Refused::Disabled | Refused::Deletes(DeletesError::NotGranted(_)) => (StatusCode::FORBIDDEN, self.to_string()),
             Refused::Invalid(text) => (StatusCode::BAD_REQUEST, text.clone()),
             Refused::Count(error) => (http_status(error.kind), self.to_string()),
-            Refused::Deletes(DeletesError::Held(_)) => (StatusCode::CONFLICT, self.to_string()),
+            Refused::Deletes(DeletesError::Held(_) | DeletesError::HeldWithoutReason(_)) => (StatusCode::CONFLICT, self.to_string()),
             Refused::Deletes(error) => match error.kind() {
                 kind @ (ErrorKind::Unavailable | ErrorKind::Internal | ErrorKind::Corrupt) => (http_status(kind), chain(error)),
                 kind => (http_status(kind), error.to_string()),
@@ -91,21 +93,31 @@ impl IntoResponse for Refused {
     }
 }
 
-/// Like [`called`], but also checks that the tenant may delete.
-fn asked(api: &Api, request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
-    let (tenant, params) = called(request)?;
-    if api.limits.limits(&tenant).deletion_mode == "disabled" { Err(Refused::Disabled) } else { Ok((tenant, params)) }
+/// Who calls, and with what.
+struct Call {
+    tenant: TenantId,
+    /// Acts on behalf of the caller.
+    deletes: Deletes,
+    /// Those of the URL. The first value of a repeated name wins.
+    params: HashMap<String, String>,
 }
 
-/// The calling tenant and the URL parameters. The first value of a repeated name wins.
-fn called(request: HttpRequest) -> Result<(TenantId, HashMap<String, String>), Refused> {
-    let tenant = RequestTenants::found(request.extensions()).tenant()?;
+/// Like [`called`], but also checks that the tenant may delete.
+fn asked(api: &Api, request: HttpRequest) -> Result<Call, Refused> {
+    let call = called(api, request)?;
+    if api.limits.limits(&call.tenant).deletion_mode == "disabled" { Err(Refused::Disabled) } else { Ok(call) }
+}
+
+fn called(api: &Api, request: HttpRequest) -> Result<Call, Refused> {
     let (parts, _) = request.into_parts();
+    let permit = Permit::found(&parts.extensions);
+    let tenant = permit.tenant()?;
+    let requester = Requester { name: permit.author().map(str::to_owned), policy: permit.policy(&tenant).cloned() };
     let mut params = HashMap::new();
     for (name, value) in parameters(&parts) {
         params.entry(name.into_owned()).or_insert_with(|| value.into_owned());
     }
-    Ok((tenant, params))
+    Ok(Call { tenant, deletes: api.deletes.on_behalf_of(requester), params })
 }
 
 fn parameters(head: &Parts) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
@@ -117,7 +129,7 @@ async fn create(State(api): State<Api>, request: HttpRequest) -> Result<Response
     if wanted.is_dry_run {
         return wanted.count(&api).await;
     }
-    let id = api.deletes.add(&wanted.tenant, &wanted.query, wanted.start, wanted.end).await?;
+    let id = wanted.deletes.add(&wanted.tenant, &wanted.query, wanted.start, wanted.end).await?;
     Ok((StatusCode::NO_CONTENT, [(ID_HEADER, id)]).into_response())
 }
 
@@ -129,6 +141,7 @@ async fn count(State(api): State<Api>, request: HttpRequest) -> Result<Response,
 /// The checked parameters of a new request.
 struct DeleteParameters {
     tenant: TenantId,
+    deletes: Deletes,
     query: String,
     start: Timestamp,
     /// Inclusive.
@@ -142,7 +155,7 @@ impl DeleteParameters {
         let has_body = !body.is_end_stream();
         // Of a repeated `dry_run` every value counts.
         let is_dry_run = parameters(&head).any(|(name, value)| name == "dry_run" && !dry_run::is_off(&value));
-        let (tenant, params) = asked(api, HttpRequest::from_parts(head, body))?;
+        let Call { tenant, deletes, params } = asked(api, HttpRequest::from_parts(head, body))?;
         let get = |name: &str| params.get(name).map_or("", String::as_str);
         let invalid = |text: &str| Refused::Invalid(text.to_owned());
         let query = get("query");
@@ -166,13 +179,13 @@ impl DeleteParameters {
         if has_stages {
             check_interval(get("max_interval"), end.0.saturating_sub(start.0))?;
         }
-        Ok(DeleteParameters { tenant, query: query.to_owned(), start, end, is_dry_run })
+        Ok(DeleteParameters { tenant, deletes, query: query.to_owned(), start, end, is_dry_run })
     }
 
     /// Refuses what the real request would be refused for, and otherwise counts.
     async fn count(self, api: &Api) -> Result<Response, Refused> {
-        let DeleteParameters { tenant, query, start, end, .. } = self;
-        api.deletes.check(&tenant, start, end).await?;
+        let DeleteParameters { tenant, deletes, query, start, end, .. } = self;
+        deletes.check(&tenant, &query, start, end).await?;
         let Count { entries, warnings } = api.counter.count(&tenant, &query, TimeRange::new(start, Timestamp(end.0 + 1))).await?;
         let (start, end) = (seconds(start), seconds(end));
         let answer =
@@ -199,22 +212,22 @@ fn check_interval(text: &str, whole: i64) -> Result<(), Refused> {
 }
 
 async fn list(State(api): State<Api>, request: HttpRequest) -> Result<Response, Refused> {
-    let (tenant, params) = asked(&api, request)?;
+    let Call { tenant, deletes, params } = asked(&api, request)?;
     let get = |name: &str| params.get(name).map_or("", String::as_str);
     let (start, end) = (time(get("start"), "start")?, time(get("end"), "end")?);
-    let in_force = api.deletes.read().await?;
+    let in_force = deletes.read().await?;
     let overlaps = |request: &&crate::Request| start.is_none_or(|at| request.end >= at) && end.is_none_or(|at| request.start <= at);
-    let requests: Vec<Value> = in_force.requests(&tenant).filter(overlaps).map(|request| shown(request, &in_force)).collect();
+    let requests: Vec<Value> = deletes.visible(&in_force, &tenant).filter(overlaps).map(|request| shown(request, &in_force)).collect();
     // Loki's clients expect `null` instead of an empty list.
     let answer = if requests.is_empty() { Value::Null } else { Value::Array(requests) };
     Ok(json_answer(&answer))
 }
 
 async fn receipt(State(api): State<Api>, request: HttpRequest) -> Result<Response, Refused> {
-    let (tenant, params) = asked(&api, request)?;
+    let Call { tenant, deletes, params } = asked(&api, request)?;
     let id = params.get("request_id").ok_or_else(|| Refused::Invalid("request_id not set".to_owned()))?;
-    let (request, rewrites) = api.deletes.receipt(&tenant, id).await?;
-    let in_force = api.deletes.known();
+    let (request, rewrites) = deletes.receipt(&tenant, id).await?;
+    let in_force = deletes.known();
     let mut answer = json!({
         "request_id": id,
         "request": request.map(|request| shown(&request, &in_force)),
@@ -224,6 +237,8 @@ async fn receipt(State(api): State<Api>, request: HttpRequest) -> Result<Respons
     if let Some(cancelled) = in_force.cancellation(&tenant, id) {
         answer["cancelled_at"] = seconds(cancelled.at);
     }
+    show_author(&mut answer, "author", in_force.book.authors.requests.get(&tenant, id));
+    show_author(&mut answer, "cancelled_by", in_force.book.authors.cancellations.get(&tenant, id));
     Ok(json_answer(&answer))
 }
 
@@ -241,6 +256,7 @@ fn shown(request: &crate::Request, in_force: &crate::InForce) -> Value {
         "created_at": seconds(request.created),
         "user_id": "",
     });
+    show_author(&mut shown, "author", in_force.book.authors.requests.get(&request.tenant, &request.id));
     if request.removed > 0 {
         shown["removed_entries"] = json!(request.removed);
     }
@@ -251,6 +267,12 @@ fn shown(request: &crate::Request, in_force: &crate::InForce) -> Value {
     shown
 }
 
+fn show_author(answer: &mut Value, field: &str, author: Option<&str>) {
+    if let Some(author) = author {
+        answer[field] = json!(author);
+    }
+}
+
 /// Seconds since 1970, to the millisecond.
 fn seconds(at: Timestamp) -> Value {
     let millis = at.0.div_euclid(1_000_000);
@@ -258,169 +280,12 @@ fn seconds(at: Timestamp) -> Value {
 }
 
 async fn cancel(State(api): State<Api>, request: HttpRequest) -> Result<Response, Refused> {
-    let (tenant, params) = asked(&api, request)?;
+    let Call { tenant, deletes, params } = asked(&api, request)?;
     let get = |name: &str| params.get(name).map_or("", String::as_str);
     let force = matches!(get("force"), "true" | "1");
-    api.deletes.cancel(&tenant, get("request_id"), api.cancel_period, force).await?;
+    deletes.cancel(&tenant, get("request_id"), api.cancel_period, force).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::service::NoOtherProcess;
-    use axum::body::Body;
-    use http_body_util::BodyExt;
-    use skald_config::Limits;
-    use skald_runtime::tenancy::identified;
-    use skald_store::MemoryStore;
-    use skald_testkit::SimWorld;
-    use tower::ServiceExt;
-
-    struct Server {
-        world: SimWorld,
-        router: Router,
-    }
-
-    /// Counts an entry for each nanosecond.
-    struct Nanoseconds;
-
-    #[async_trait::async_trait]
-    impl EntryCounter for Nanoseconds {
-        async fn count(&self, _: &TenantId, _: &str, range: TimeRange) -> Result<Count, CountError> {
-            Ok(Count { entries: range.end.0.abs_diff(range.start.0), warnings: Vec::new() })
-        }
-    }
-
-    fn server(mode: &str) -> Server {
-        let world = SimWorld::new(1);
-        let deletes = Deletes::new(Arc::new(MemoryStore::new()), world.seams(), Arc::new(NoOtherProcess));
-        let limits = Limits { deletion_mode: mode.to_owned(), ..Limits::default() };
-        let router = routes(deletes, Arc::new(Nanoseconds), Arc::new(limits), world.clock.clone(), Duration::from_secs(86_400));
-        Server { world, router: identified(router, true) }
-    }
-
-    impl Server {
-        /// Status, body, and the id of a new request.
-        async fn call(&self, method: &str, query: &str) -> (u16, String, String) {
-            self.call_at(method, "delete", query).await
-        }
-
-        async fn call_at(&self, method: &str, path: &str, query: &str) -> (u16, String, String) {
-            let request = http::Request::builder().method(method).uri(format!("/loki/api/v1/{path}?{query}")).header("x-scope-orgid", "t");
-            let response = self.router.clone().oneshot(request.body(Body::empty()).expect("valid")).await.expect("it answers");
-            let id = response.headers().get(ID_HEADER).map_or_else(String::new, |id| id.to_str().expect("text").to_owned());
-            let status = response.status().as_u16();
-            let body = response.into_body().collect().await.expect("it ends").to_bytes();
-            (status, String::from_utf8_lossy(&body).into_owned(), id)
-        }
-    }
-
-    /// `{app="a"}`, and the same with a filter, on 2025-12-31.
-    const ALL: &str = "query=%7Bapp%3D%22a%22%7D&start=1767139200&end=2025-12-31T01:00:00Z";
-    const SOME: &str = "query=%7Bapp%3D%22a%22%7D%20%7C%3D%20%22x%22&start=1767139200&end=1767142800";
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn a_request_is_accepted_listed_and_taken_back() {
-        let server = server("filter-and-delete");
-        assert_eq!(server.call("GET", "").await.1, "null");
-        let (status, body, id) = server.call("POST", ALL).await;
-        assert_eq!((status, body.as_str(), id.len()), (204, "", 8));
-        let listed: Value = serde_json::from_str(&server.call("GET", "").await.1).expect("JSON");
-        let created = listed[0]["created_at"].clone();
-        let want = json!([{"request_id": id, "start_time": 1_767_139_200, "end_time": 1_767_142_800, "query": "{app=\"a\"}", "status": "received",
-            "created_at": created, "user_id": ""}]);
-        assert_eq!((listed, created), (want, json!(1_767_225_600)));
-        assert_eq!(server.call("GET", "start=1767142801").await.1, "null");
-        assert_eq!(server.call("DELETE", &format!("request_id={id}")).await.0, 204);
-        assert_eq!(server.call("GET", "").await.1, "null");
-        let (status, text, _) = server.call("DELETE", &format!("request_id={id}")).await;
-        assert_eq!((status, text.as_str()), (404, "could not find delete request with given id\n"));
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn a_dry_run_counts_and_is_refused_like_the_request() {
-        let server = server("filter-and-delete");
-        for dry_run in ["dry_run=true", "dry_run", "dry_run=ture", "dry_run=false&dry_run=1"] {
-            let (status, body, id) = server.call("POST", &format!("{ALL}&{dry_run}")).await;
-            let counted: Value = serde_json::from_str(&body).expect("JSON");
-            assert_eq!((status, &counted["entries"], id.as_str()), (200, &json!(3_600_000_000_001_u64), ""), "{dry_run}");
-        }
-        assert_eq!((server.call_at("GET", "delete/count", ALL).await.0, server.call("GET", "").await.1), (200, "null".to_owned()));
-        assert_eq!(server.call("POST", &format!("{ALL}&dry_run=false")).await.0, 204);
-        assert_eq!(server.call_at("POST", "holds", "start=0&reason=x").await.0, 200);
-        assert_eq!(server.call("POST", &format!("{ALL}&dry_run=true")).await.0, 409);
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn an_end_in_the_body_does_not_widen_a_request() {
-        let (server, (url, _)) = (server("filter-only"), ALL.split_once("&end").expect("it has an end"));
-        let request = http::Request::post(format!("/loki/api/v1/delete?{url}")).header("x-scope-orgid", "t");
-        let response = server.router.clone().oneshot(request.body(Body::from("end=1767142800")).expect("valid")).await;
-        assert_eq!((response.expect("it answers").status().as_u16(), server.call("POST", url).await.0), (400, 204));
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn after_a_day_a_request_is_taken_back_by_force_alone() {
-        let server = server("filter-only");
-        let id = server.call("PUT", ALL).await.2;
-        server.world.clock.advance(Duration::from_secs(86_400));
-        let (status, text, _) = server.call("DELETE", &format!("request_id={id}")).await;
-        assert!(status == 400 && text.contains("past the deadline of 24h0m0s since its creation is not allowed"), "{text}");
-        assert_eq!(server.call("DELETE", &format!("request_id={id}&force=true")).await.0, 204);
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn a_hold_refuses_new_requests_and_shows_in_earlier_ones() {
-        let server = server("filter-and-delete");
-        let json = |(_, body, _): (u16, String, String)| serde_json::from_str::<Value>(&body).expect("JSON");
-        let earlier = server.call("POST", ALL).await.2;
-        let hold = json(server.call_at("POST", "holds", "start=1767142800&reason=case+7").await);
-        let id = hold["hold_id"].as_str().expect("it has one");
-        let want = json!([{"hold_id": id, "start_time": 1_767_142_800, "end_time": null, "reason": "case 7", "created_at": 1_767_225_600}]);
-        assert_eq!(json(server.call_at("GET", "holds", "").await), want);
-        let (status, text, _) = server.call("POST", SOME).await;
-        assert!(status == 409 && text.starts_with(&format!("legal hold {id} (case 7)")), "{text}");
-        assert_eq!(server.call("POST", &format!("end=1767142799&{SOME}")).await.0, 204, "it ends before the hold");
-        assert_eq!(json(server.call("GET", "").await)[0]["held_by"], json!([id]));
-        assert_eq!(
-            json(server.call_at("GET", "delete/receipt", &format!("request_id={earlier}")).await)["request"]["held_by"],
-            json!([id])
-        );
-        for want in [204, 404] {
-            assert_eq!(server.call_at("DELETE", "holds", &format!("hold_id={id}")).await.0, want);
-        }
-        assert_eq!(server.call("POST", SOME).await.0, 204);
-        assert_eq!(server.call_at("GET", "delete/receipt", "request_id=none").await.0, 404);
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn holds_are_checked_and_bounded_and_need_no_deletion_mode() {
-        let server = server("disabled");
-        for wrong in ["reason=x", "start=1767142800", "start=1767142800&reason=a%0Ab", "start=1767142800&end=1767142800&reason=x"] {
-            assert_eq!(server.call_at("POST", "holds", wrong).await.0, 400, "{wrong}");
-        }
-        for number in 1..=101 {
-            assert_eq!(server.call_at("POST", "holds", "start=1767142800&reason=x").await.0, if number <= 100 { 200 } else { 429 });
-        }
-    }
-
-    #[tokio::test(flavor = "current_thread")]
-    async fn wrong_requests_are_refused_in_the_words_of_loki() {
-        let server = server("filter-and-delete");
-        for (query, want) in [
-            ("start=1767139200", "query not set"),
-            ("query=%7Bapp%3D", "invalid query expression"),
-            ("query=%7Bapp%3D%22a%22%7D", "start time not set"),
-            ("query=%7Bapp%3D%22a%22%7D&start=1767139200&end=1798675200", "deletes in the future are not allowed"),
-            (&format!("{SOME}&max_interval=bad"), "invalid max_interval: valid time units are 's', 'm', 'h'"),
-            (&format!("{SOME}&max_interval=25h"), "max_interval can't be greater than 24h0m0s"),
-            (&format!("{SOME}&max_interval=2h"), "max_interval can't be greater than the interval to be deleted (1h0m0s)"),
-        ] {
-            assert_eq!(server.call("POST", query).await, (400, format!("{want}\n"), String::new()), "{query}");
-        }
-        assert_eq!(server.call("POST", &format!("{ALL}&max_interval=bad")).await.0, 204, "without stages nobody asks for it");
-        let (status, text, _) = self::server("disabled").call("GET", "").await;
-        assert_eq!((status, text.as_str()), (403, "deletion is not available for this tenant\n"));
-    }
-}
+mod tests;

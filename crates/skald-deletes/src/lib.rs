@@ -8,6 +8,7 @@
 //!   request number applied to it.
 //! - The book also has the legal [`Hold`]s, which protect a time range from deletes and retention.
 
+mod authors;
 mod book;
 mod cleaner;
 mod count;
@@ -17,6 +18,7 @@ mod http;
 mod in_force;
 mod receipt;
 mod request;
+mod requester;
 mod service;
 
 pub use book::{Book, BookError, FOLDER};

@@ -1,7 +1,9 @@
 use crate::receipt::rewrites;
+use crate::requester::Requester;
 use crate::{Book, BookError, Cancellation, Hold, InForce, Request, Rewrite};
 use async_trait::async_trait;
 use parking_lot::RwLock;
+use skald_logql::exec::StreamPolicy;
 use skald_model::seam::Seams;
 use skald_model::{ErrorKind, TenantId, TimeRange, Timestamp};
 use skald_runtime::chain;
@@ -60,7 +62,10 @@ impl BookNotifier for NoOtherProcess {
 
 /// A store's delete requests, cached for queries and compactors. Clones share the cache.
 #[derive(Clone)]
-pub struct Deletes(Arc<Shared>);
+pub struct Deletes {
+    shared: Arc<Shared>,
+    requester: Requester,
+}
 
 struct Shared {
     store: Arc<dyn ObjectStore>,
@@ -117,6 +122,11 @@ pub enum DeletesError {
     TooLate(String),
     #[error("legal hold {} ({}) covers some of this time: release it, or delete around it", .0.id, .0.reason)]
     Held(Box<Hold>),
+    /// For a requester with a policy: the reason may be about other streams.
+    #[error("legal hold {0} covers some of this time: delete around it, or ask for its release")]
+    HeldWithoutReason(String),
+    #[error("you may delete only from {0}: the selector must contain all matchers of one of your selectors, written the same way")]
+    NotGranted(StreamPolicy),
     #[error("a tenant can have {HOLDS_MAX} legal holds")]
     TooManyHolds,
     #[error("there is no legal hold with this id")]
@@ -134,7 +144,9 @@ impl DeletesError {
             Self::Receipt(error) => error.kind(),
             Self::TooMany | Self::TooManyHolds => ErrorKind::LimitExceeded,
             Self::NotFound | Self::NoSuchHold => ErrorKind::NotFound,
-            Self::Processed | Self::TooLate(_) | Self::Held(_) => ErrorKind::InvalidInput,
+            Self::Processed | Self::TooLate(_) | Self::Held(_) | Self::HeldWithoutReason(_) | Self::NotGranted(_) => {
+                ErrorKind::InvalidInput
+            }
         }
     }
 }
@@ -150,17 +162,32 @@ impl Deletes {
     }
 
     fn with(store: Arc<dyn ObjectStore>, catalog: Option<Arc<Catalog>>, seams: Seams, news: Arc<dyn BookNotifier>) -> Self {
-        Deletes(Arc::new(Shared { store, catalog, seams, news, known: RwLock::default(), turn: tokio::sync::Mutex::default() }))
+        let shared = Arc::new(Shared { store, catalog, seams, news, known: RwLock::default(), turn: tokio::sync::Mutex::default() });
+        Deletes { shared, requester: Requester::default() }
+    }
+
+    /// A clone that records `requester` as the author of its changes, and treats requests outside its policy as missing.
+    pub(crate) fn on_behalf_of(&self, requester: Requester) -> Self {
+        Deletes { shared: self.shared.clone(), requester }
+    }
+
+    /// The tenant's requests that the requester may see.
+    pub(crate) fn visible<'a>(&'a self, in_force: &'a InForce, tenant: &'a TenantId) -> impl Iterator<Item = &'a Request> {
+        in_force.requests(tenant).filter(|request| self.requester.may_use(&request.query))
+    }
+
+    fn author(&self) -> Option<&str> {
+        self.requester.name.as_deref()
     }
 
     /// The cached deletes and holds, without I/O.
     pub fn known(&self) -> Arc<InForce> {
-        self.0.known.read().in_force.clone()
+        self.shared.known.read().in_force.clone()
     }
 
     /// Whether a later book than that of `in_force` has been announced.
     pub fn is_outdated(&self, in_force: &InForce) -> bool {
-        self.0.news.newest() > in_force.book.number
+        self.shared.news.newest() > in_force.book.number
     }
 
     /// The current deletes and holds.
@@ -169,9 +196,9 @@ impl Deletes {
     /// When the book is unread or known to be stale, reading it fails, and it may have requests.
     pub async fn in_force(&self) -> Result<Arc<InForce>, DeletesError> {
         let known = {
-            let known = self.0.known.read();
+            let known = self.shared.known.read();
             let is_current = known.read_at.is_some() && !self.is_outdated(&known.in_force);
-            let is_old = known.read_at.is_none_or(|at| self.0.seams.clock.monotonic().saturating_sub(at) >= FRESH);
+            let is_old = known.read_at.is_none_or(|at| self.shared.seams.clock.monotonic().saturating_sub(at) >= FRESH);
             is_current.then(|| (known.in_force.clone(), is_old))
         };
         match known {
@@ -181,21 +208,21 @@ impl Deletes {
                 }
                 Ok(in_force)
             }
-            None => self.read().await.or_else(|error| if self.0.news.has_no_requests() { Ok(Arc::default()) } else { Err(error) }),
+            None => self.read().await.or_else(|error| if self.shared.news.has_no_requests() { Ok(Arc::default()) } else { Err(error) }),
         }
     }
 
     /// Rereads the book in the background, since no change was announced.
     fn read_soon(&self) {
         // Reset the age now, so that only one refresh starts per period.
-        self.0.known.write().read_at = Some(self.0.seams.clock.monotonic());
+        self.shared.known.write().read_at = Some(self.shared.seams.clock.monotonic());
         let deletes = self.clone();
         let read = async move {
             if let Err(error) = deletes.read().await {
                 warn!(error = chain(&error), "cannot look for delete requests that other processes accepted, trying again later");
             }
         };
-        self.0.seams.spawner.spawn("delete requests", Box::pin(read));
+        self.shared.seams.spawner.spawn("delete requests", Box::pin(read));
     }
 
     /// Reads the book. Concurrent callers can share a read.
@@ -203,16 +230,16 @@ impl Deletes {
     /// # Errors
     /// When the book cannot be read.
     pub async fn read(&self) -> Result<Arc<InForce>, DeletesError> {
-        let wanted = self.0.news.newest();
-        let begun = self.0.seams.clock.monotonic();
-        let _turn = self.0.turn.lock().await;
+        let wanted = self.shared.news.newest();
+        let begun = self.shared.seams.clock.monotonic();
+        let _turn = self.shared.turn.lock().await;
         {
-            let known = self.0.known.read();
+            let known = self.shared.known.read();
             if known.read_at.is_some_and(|at| at > begun) && known.in_force.book.number >= wanted {
                 return Ok(known.in_force.clone());
             }
         }
-        let book = Book::newest(self.0.store.as_ref()).await?;
+        let book = Book::newest(self.shared.store.as_ref()).await?;
         Ok(self.take(book))
     }
 
@@ -221,13 +248,13 @@ impl Deletes {
         book.cancellations.iter().filter(|cancelled| cancelled.book > before.book.number).for_each(|cancelled| self.list_again(cancelled));
         // Ignore a book older than ours: the store has lost some, or its listing is stale.
         let in_force = if book.number > before.book.number { Arc::new(InForce::new(book, &before)) } else { before };
-        *self.0.known.write() = CachedBook { in_force: in_force.clone(), read_at: Some(self.0.seams.clock.monotonic()) };
+        *self.shared.known.write() = CachedBook { in_force: in_force.clone(), read_at: Some(self.shared.seams.clock.monotonic()) };
         in_force
     }
 
     /// An old listing names the objects from before the rewrites, whose deleted entries only the request kept hidden.
     fn list_again(&self, Cancellation { tenant, start, end, .. }: &Cancellation) {
-        let Some(catalog) = &self.0.catalog else { return };
+        let Some(catalog) = &self.shared.catalog else { return };
         for (day, _) in catalog.days(tenant).into_iter().filter(|(day, _)| day.range().overlaps(*start, *end)) {
             catalog.invalidate(&TableId { tenant: tenant.clone(), day });
         }
@@ -237,8 +264,28 @@ impl Deletes {
     ///
     /// # Errors
     /// See [`DeletesError`].
-    pub async fn check(&self, tenant: &TenantId, start: Timestamp, end: Timestamp) -> Result<(), DeletesError> {
-        admit(&self.read().await?.book, tenant, start, end)
+    pub async fn check(&self, tenant: &TenantId, query: &str, start: Timestamp, end: Timestamp) -> Result<(), DeletesError> {
+        self.check_granted(query)?;
+        self.admit(&self.read().await?.book, tenant, start, end)
+    }
+
+    fn check_granted(&self, query: &str) -> Result<(), DeletesError> {
+        match &self.requester.policy {
+            Some(policy) if !self.requester.may_use(query) => Err(DeletesError::NotGranted(policy.clone())),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether `book` allows the tenant another request for this time.
+    fn admit(&self, book: &Book, tenant: &TenantId, start: Timestamp, end: Timestamp) -> Result<(), DeletesError> {
+        if let Some(hold) = book.holds.iter().find(|hold| hold.tenant == *tenant && hold.range().overlaps(start, end)) {
+            return Err(match self.requester.policy {
+                Some(_) => DeletesError::HeldWithoutReason(hold.id.clone()),
+                None => DeletesError::Held(Box::new(hold.clone())),
+            });
+        }
+        let has_room = book.requests.iter().filter(|request| request.tenant == *tenant).count() < REQUESTS_MAX;
+        if has_room { Ok(()) } else { Err(DeletesError::TooMany) }
     }
 
     /// Accepts a request and returns its id. When this returns, it is active here and announced to the other processes.
@@ -246,10 +293,12 @@ impl Deletes {
     /// # Errors
     /// See [`DeletesError`]. The request may still take effect, now or later.
     pub async fn add(&self, tenant: &TenantId, query: &str, start: Timestamp, end: Timestamp) -> Result<String, DeletesError> {
+        self.check_granted(query)?;
         let id = self.draw_id();
-        let created = self.0.seams.clock.now();
+        let created = self.shared.seams.clock.now();
         self.change(|book| {
-            admit(book, tenant, start, end)?;
+            self.admit(book, tenant, start, end)?;
+            book.authors.requests.add(tenant, &id, self.author());
             // Objects record the last number applied to them, so numbers must rise even after books were lost.
             book.last_request = (book.last_request + 1).max(u64::try_from(created.0 / 1_000_000).unwrap_or(0));
             let (id, tenant, query, number) = (id.clone(), tenant.clone(), query.to_owned(), book.last_request);
@@ -265,10 +314,10 @@ impl Deletes {
     /// # Errors
     /// See [`DeletesError`].
     pub async fn cancel(&self, tenant: &TenantId, id: &str, period: Duration, force: bool) -> Result<(), DeletesError> {
-        let now = self.0.seams.clock.now();
+        let now = self.shared.seams.clock.now();
         self.change(|book| {
-            let of_tenant = |request: &Request| request.tenant == *tenant && request.id == id;
-            let place = book.requests.iter().position(of_tenant).ok_or(DeletesError::NotFound)?;
+            let is_meant = |request: &Request| request.tenant == *tenant && request.id == id && self.requester.may_use(&request.query);
+            let place = book.requests.iter().position(is_meant).ok_or(DeletesError::NotFound)?;
             let Request { id, tenant, start, end, created, processed, removed, .. } = book.requests.remove(place);
             if processed.is_none() && removed == 0 && created > now.minus(period) {
                 return Ok(());
@@ -283,11 +332,12 @@ impl Deletes {
             if earlier.len() >= CANCELLATIONS_MAX {
                 book.cancellations.remove(earlier[0]);
             }
+            book.authors.cancellations.add(&tenant, &id, self.author());
             book.cancellations.push(Cancellation { id, tenant, start, end, at: now, book: book.number });
             Ok(())
         })
         .await?;
-        info!(%tenant, id, force, "cancelled a delete request");
+        info!(%tenant, id, force, author = self.author(), "cancelled a delete request");
         Ok(())
     }
 
@@ -296,7 +346,7 @@ impl Deletes {
     /// # Errors
     /// See [`DeletesError`].
     pub async fn note(&self, tenant: &TenantId, progress: &Progress) -> Result<(), DeletesError> {
-        let now = self.0.seams.clock.now();
+        let now = self.shared.seams.clock.now();
         self.change(|book| {
             book.requests.retain(|request| !progress.over.contains(&request.number));
             for request in book.requests.iter_mut().filter(|request| request.tenant == *tenant) {
@@ -317,7 +367,11 @@ impl Deletes {
     pub async fn receipt(&self, tenant: &TenantId, id: &str) -> Result<(Option<Request>, Vec<Rewrite>), DeletesError> {
         let in_force = self.read().await?;
         let request = in_force.requests(tenant).find(|request| request.id == id).cloned();
-        let rewrites = rewrites(self.0.store.as_ref(), tenant, id, request.as_ref().map_or(TimeRange::ALL, Request::range)).await?;
+        // A request that has ended leaves no query by which to judge it.
+        if self.requester.policy.is_some() && !request.as_ref().is_some_and(|request| self.requester.may_use(&request.query)) {
+            return Err(DeletesError::NotFound);
+        }
+        let rewrites = rewrites(self.shared.store.as_ref(), tenant, id, request.as_ref().map_or(TimeRange::ALL, Request::range)).await?;
         let is_known = request.is_some() || !rewrites.is_empty() || in_force.cancellation(tenant, id).is_some();
         if is_known { Ok((request, rewrites)) } else { Err(DeletesError::NotFound) }
     }
@@ -327,17 +381,18 @@ impl Deletes {
     /// # Errors
     /// See [`DeletesError`]. The hold may still take effect, now or later.
     pub async fn hold(&self, tenant: &TenantId, range: TimeRange, reason: &str) -> Result<Hold, DeletesError> {
-        let (TimeRange { start, end }, created) = (range, self.0.seams.clock.now());
+        let (TimeRange { start, end }, created) = (range, self.shared.seams.clock.now());
         let hold = Hold { id: self.draw_id(), tenant: tenant.clone(), start, end, reason: reason.to_owned(), created };
         self.change(|book| {
             if book.holds.iter().filter(|other| other.tenant == *tenant).count() >= HOLDS_MAX {
                 return Err(DeletesError::TooManyHolds);
             }
+            book.authors.holds.add(tenant, &hold.id, self.author());
             book.holds.push(hold.clone());
             Ok(())
         })
         .await?;
-        info!(%tenant, id = hold.id, %start, %end, reason, "placed a legal hold");
+        info!(%tenant, id = hold.id, %start, %end, reason, author = self.author(), "placed a legal hold");
         Ok(hold)
     }
 
@@ -352,24 +407,25 @@ impl Deletes {
             Ok(())
         })
         .await?;
-        info!(%tenant, id, "released a legal hold");
+        info!(%tenant, id, author = self.author(), "released a legal hold");
         Ok(())
     }
 
     fn draw_id(&self) -> String {
-        format!("{:08x}", self.0.seams.random.next_u64() as u32)
+        format!("{:08x}", self.shared.seams.random.next_u64() as u32)
     }
 
     /// Applies `change` to the newest book, once, and publishes it.
     async fn change(&self, change: impl Fn(&mut Book) -> Result<(), DeletesError>) -> Result<(), DeletesError> {
-        let turn = self.0.turn.lock().await;
-        let (store, id) = (self.0.store.as_ref(), format!("{:032x}", self.0.seams.random.next_id()));
+        let turn = self.shared.turn.lock().await;
+        let (store, id) = (self.shared.store.as_ref(), format!("{:032x}", self.shared.seams.random.next_id()));
         for _ in 0..ATTEMPTS_MAX {
             let mut book = Book::newest(store).await?;
             // An attempt that seemed to lose a race may have succeeded, with others building on it.
             if !book.has_change(&id) {
                 book = book.successor(&id);
                 change(&mut book)?;
+                book.prune_authors();
                 if !book.publish(store).await? {
                     continue;
                 }
@@ -377,19 +433,10 @@ impl Deletes {
             let number = book.number;
             self.take(book);
             drop(turn);
-            return self.0.news.tell(number).await.map_err(DeletesError::Untold);
+            return self.shared.news.tell(number).await.map_err(DeletesError::Untold);
         }
         Err(DeletesError::Busy)
     }
-}
-
-/// Whether `book` allows the tenant another request for this time.
-fn admit(book: &Book, tenant: &TenantId, start: Timestamp, end: Timestamp) -> Result<(), DeletesError> {
-    if let Some(hold) = book.holds.iter().find(|hold| hold.tenant == *tenant && hold.range().overlaps(start, end)) {
-        return Err(DeletesError::Held(Box::new(hold.clone())));
-    }
-    let has_room = book.requests.iter().filter(|request| request.tenant == *tenant).count() < REQUESTS_MAX;
-    if has_room { Ok(()) } else { Err(DeletesError::TooMany) }
 }
 
 #[cfg(test)]
