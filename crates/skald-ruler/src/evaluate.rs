@@ -4,9 +4,11 @@ use crate::alert::{AlertDelays, Alerts, RuleSample, TextMap};
 use crate::batch::QueryResults;
 use crate::group::is_template;
 use crate::lookups::{Renderer, failed};
+use crate::policy::{POLICY_LABEL, digest};
 use crate::{Group, Rule, expr, lint};
 use skald_config::RulerConfig;
 use skald_logql::ast::MetricExpr;
+use skald_logql::exec::StreamPolicy;
 use skald_logql::template::{Dialect, Template};
 use skald_model::{TenantId, Timestamp};
 use skald_rpc::{Querier, QueryFailure, Sample, TaggedQuery};
@@ -31,6 +33,7 @@ pub(crate) struct EvaluationContext<'a> {
 /// A valid group, ready to be evaluated.
 pub(crate) struct CompiledGroup {
     pub(crate) group: Group,
+    pub(crate) policy: Option<StreamPolicy>,
     pub(crate) interval: Duration,
     pub(crate) query_offset: Duration,
     /// By rule.
@@ -72,16 +75,21 @@ pub(crate) struct RuleState {
 }
 
 impl CompiledGroup {
-    pub(crate) fn new(group: Group, config: &RulerConfig) -> Self {
+    pub(crate) fn new(group: Group, policy: Option<StreamPolicy>, config: &RulerConfig) -> Self {
         let or = |own: Duration, default| if own.is_zero() { default } else { own };
         CompiledGroup {
             interval: or(group.interval, config.evaluation_interval),
             query_offset: or(group.query_offset, config.query_offset),
             warnings: group.rules.iter().map(lint::warnings).collect(),
             outage_tolerance: config.for_outage_tolerance,
-            queries: group.rules.iter().map(Rule::query).collect(),
+            queries: group
+                .rules
+                .iter()
+                .map(|rule| TaggedQuery { policy: policy.as_ref().map(StreamPolicy::texts), ..rule.query() })
+                .collect(),
             rules: group.rules.iter().map(|rule| CompiledRule::new(&group, rule)).collect(),
             group,
+            policy,
         }
     }
 
@@ -116,8 +124,9 @@ impl CompiledGroup {
         at: Timestamp,
     ) -> Result<Vec<RuleSample>, QueryFailure> {
         let (rule, compiled) = (&self.group.rules[number], &self.rules[number]);
-        let mut renderer = Renderer::new(context, compiled.expr.as_ref(), &self.queries[number].tags, at, at.plus(self.query_offset));
+        let mut renderer = Renderer::new(context, compiled.expr.as_ref(), &self.queries[number], at, at.plus(self.query_offset));
         let mut all = Vec::with_capacity(samples.len());
+        let policy_label = self.policy.as_ref().map(|policy| (POLICY_LABEL.to_owned(), digest(policy)));
         // Labels are the identity of an alert, so their queries come first and must succeed.
         for sample in &samples {
             let mut labels = sample.labels.clone();
@@ -126,6 +135,7 @@ impl CompiledGroup {
                 labels.insert(name.clone(), renderer.render(template, sample).await?);
             }
             labels.insert(if rule.is_alert() { "alertname" } else { "__name__" }.to_owned(), rule.name().to_owned());
+            labels.extend(policy_label.clone());
             labels.retain(|_, value| !value.is_empty());
             all.push(RuleSample { labels, annotations: TextMap::new(), value: sample.value });
         }

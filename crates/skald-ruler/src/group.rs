@@ -173,7 +173,7 @@ impl Rule {
 
     pub(crate) fn query(&self) -> TaggedQuery {
         let name = self.name().replace([',', '='], "_");
-        TaggedQuery { text: self.expr.clone(), tags: format!("source=ruler,rule_name={name},rule_type={}", self.kind()) }
+        TaggedQuery { text: self.expr.clone(), tags: format!("source=ruler,rule_name={name},rule_type={}", self.kind()), policy: None }
     }
 
     fn problems(&self, group: &str) -> Vec<(RuleField<'_>, String)> {

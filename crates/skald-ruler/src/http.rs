@@ -2,22 +2,23 @@
 
 use crate::alert::{Alert, State as AlertState};
 use crate::evaluate::RuleState;
-use crate::registry::{NamespacedGroup, RegistryError};
+use crate::policy::is_visible;
+use crate::registry::RegistryError;
 use crate::ruler::Ruler;
 use crate::running::RunningGroup;
 use crate::send::rfc3339;
+use crate::stored::NamespacedGroup;
 use crate::{Group, Rule};
-use axum::Router;
 use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, get};
 use bytes::Bytes;
 use http::{Extensions, StatusCode, header};
 use serde_json::{Value, json};
 use skald_config::{decode_text, render_value};
+use skald_logql::exec::StreamPolicy;
 use skald_model::{ErrorKind, TenantId};
-use skald_runtime::chain;
-use skald_runtime::tenancy::{RequestTenants, TenancyError};
+use skald_runtime::tenancy::TenancyError;
+use skald_runtime::{Permit, Routes, chain, route};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -28,16 +29,18 @@ const NO_NAMESPACE: &str = "group namespace does not exist";
 
 impl Ruler {
     /// The routes of the ruler.
-    pub fn routes(&self) -> Router {
-        let all = || get(groups);
-        let of_namespace = || -> MethodRouter<Ruler> { get(groups_of_namespace).post(set_group).delete(delete_namespace) };
-        let one = || -> MethodRouter<Ruler> { get(group).delete(delete_group) };
-        let mut router = Router::new().route("/prometheus/api/v1/rules", get(states)).route("/prometheus/api/v1/alerts", get(alerts));
-        for prefix in ["/loki/api/v1/rules", "/api/prom/rules"].into_iter().filter(|_| self.0.config.enable_api) {
-            router = router.route(prefix, all()).route(&format!("{prefix}/{{namespace}}"), of_namespace());
-            router = router.route(&format!("{prefix}/{{namespace}}/{{group}}"), one());
+    pub fn routes(&self) -> Routes {
+        let mut routes = Routes::new().on(&route::RULE_STATES, states).on(&route::ALERTS, alerts);
+        if self.0.config.enable_api {
+            routes = routes
+                .on(&route::LIST_RULES, groups)
+                .on(&route::LIST_NAMESPACE, groups_of_namespace)
+                .on(&route::SET_GROUP, set_group)
+                .on(&route::DELETE_NAMESPACE, delete_namespace)
+                .on(&route::GET_GROUP, group)
+                .on(&route::DELETE_GROUP, delete_group);
         }
-        router.with_state(self.clone())
+        routes.with_state(self.clone())
     }
 }
 
@@ -53,6 +56,7 @@ impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (status, text) = match &self {
             ApiError::Tenancy(error) => (error.status(), error.body()),
+            ApiError::Rules(error @ RegistryError::Hidden) => (StatusCode::FORBIDDEN, error.to_string()),
             ApiError::Rules(error) => match error.kind() {
                 ErrorKind::NotFound => (StatusCode::NOT_FOUND, error.to_string()),
                 ErrorKind::InvalidInput => (StatusCode::BAD_REQUEST, error.to_string()),
@@ -64,8 +68,30 @@ impl IntoResponse for ApiError {
     }
 }
 
-fn tenant(extensions: &Extensions) -> Result<TenantId, TenancyError> {
-    RequestTenants::found(extensions).tenant()
+/// The tenant of a request, and the streams of it that the caller may use.
+struct Caller {
+    tenant: TenantId,
+    policy: Option<StreamPolicy>,
+}
+
+impl Caller {
+    fn of(extensions: &Extensions) -> Result<Self, TenancyError> {
+        let permit = Permit::found(extensions);
+        let tenant = permit.tenant()?;
+        Ok(Caller { policy: permit.policy(&tenant).cloned(), tenant })
+    }
+
+    fn sees(&self, namespaced: &NamespacedGroup) -> bool {
+        is_visible(namespaced.policy.as_ref(), self.policy.as_ref())
+    }
+
+    async fn groups(&self, ruler: &Ruler) -> Result<Vec<NamespacedGroup>, RegistryError> {
+        Ok(ruler.0.registry.of_tenant(&self.tenant).await?.into_iter().filter(|namespaced| self.sees(namespaced)).collect())
+    }
+
+    fn running_groups(&self, ruler: &Ruler) -> Vec<Arc<RunningGroup>> {
+        ruler.0.groups_of(&self.tenant, self.policy.as_ref())
+    }
 }
 
 fn yaml(value: &Value) -> Response {
@@ -99,7 +125,7 @@ fn by_namespace(mut namespaced: Vec<NamespacedGroup>, query: RawQuery) -> Result
 }
 
 async fn groups(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensions) -> Result<Response, ApiError> {
-    by_namespace(ruler.0.registry.of_tenant(&tenant(&extensions)?).await?, query)
+    by_namespace(Caller::of(&extensions)?.groups(&ruler).await?, query)
 }
 
 async fn groups_of_namespace(
@@ -108,7 +134,7 @@ async fn groups_of_namespace(
     query: RawQuery,
     extensions: Extensions,
 ) -> Result<Response, ApiError> {
-    let mut namespaced = ruler.0.registry.of_tenant(&tenant(&extensions)?).await?;
+    let mut namespaced = Caller::of(&extensions)?.groups(&ruler).await?;
     namespaced.retain(|namespaced| namespaced.namespace == namespace);
     by_namespace(namespaced, query)
 }
@@ -118,7 +144,7 @@ async fn group(
     Path((namespace, name)): Path<(String, String)>,
     extensions: Extensions,
 ) -> Result<Response, ApiError> {
-    let namespaced = ruler.0.registry.of_tenant(&tenant(&extensions)?).await?;
+    let namespaced = Caller::of(&extensions)?.groups(&ruler).await?;
     let found = namespaced.iter().find(|namespaced| namespaced.namespace == namespace && namespaced.group.name == name);
     if found.is_none() {
         // Grafana asks for a group that does not exist to learn whether it may offer to edit rules.
@@ -140,7 +166,7 @@ async fn set_group(
     extensions: Extensions,
     body: Bytes,
 ) -> Result<Response, ApiError> {
-    let tenant = tenant(&extensions)?;
+    let caller = Caller::of(&extensions)?;
     ruler.0.registry.supports("SetRuleGroup")?;
     let refuse = |text: String| ApiError::Rules(RegistryError::Refused(text));
     let unreadable = |why: &dyn Display| refuse(format!("unable to decoded rule group: {why}"));
@@ -152,30 +178,36 @@ async fn set_group(
     if !problems.is_empty() {
         return Err(refuse(problems.join(", ")));
     }
-    let limits = ruler.0.limits.limits(&tenant);
+    let limits = ruler.0.limits.limits(&caller.tenant);
     let within = |what: &str, limit: usize, actual: usize| match limit > 0 && actual > limit {
         true => Err(RegistryError::Refused(format!("per-user {what} limit (limit: {limit} actual: {actual}) exceeded"))),
         false => Ok(()),
     };
     within("rules per rule group", limits.ruler_max_rules_per_rule_group, group.rules.len())?;
     let set = |groups: &mut Vec<NamespacedGroup>| {
-        groups.retain(|namespaced| namespaced.namespace != namespace || namespaced.group.name != group.name);
+        let earlier = groups.iter().position(|namespaced| namespaced.namespace == namespace && namespaced.group.name == group.name);
+        let policy = match earlier.map(|at| groups.remove(at)) {
+            // An edit by a wider caller must not widen the group, or its alerts would show hidden streams to its team.
+            Some(earlier) if caller.sees(&earlier) => earlier.policy,
+            Some(_) => return Err(RegistryError::Hidden),
+            None => caller.policy.clone(),
+        };
         within("rule groups", limits.ruler_max_rule_groups_per_tenant, groups.len() + 1)?;
-        groups.push(NamespacedGroup { namespace: namespace.clone(), group: group.clone() });
+        groups.push(NamespacedGroup { namespace: namespace.clone(), group: group.clone(), policy });
         groups.sort_by(|one, two| (&one.namespace, &one.group.name).cmp(&(&two.namespace, &two.group.name)));
         Ok(())
     };
     if params(query).iter().any(|(name, value)| name == "dry_run" && value != "false") {
-        set(&mut ruler.0.registry.of_tenant(&tenant).await?)?;
+        set(&mut ruler.0.registry.of_tenant(&caller.tenant).await?)?;
     } else {
-        ruler.0.registry.change(&tenant, set).await?;
+        ruler.0.registry.change(&caller.tenant, set).await?;
     }
     Ok(accepted(&ruler))
 }
 
 async fn delete_namespace(State(ruler): State<Ruler>, Path(namespace): Path<String>, extensions: Extensions) -> Result<Response, ApiError> {
     ruler.0.registry.supports("DeleteNamespace")?;
-    remove(&ruler, &tenant(&extensions)?, NO_NAMESPACE, |namespaced| namespaced.namespace == namespace).await
+    remove(&ruler, &Caller::of(&extensions)?, NO_NAMESPACE, |namespaced| namespaced.namespace == namespace).await
 }
 
 async fn delete_group(
@@ -184,21 +216,22 @@ async fn delete_group(
     extensions: Extensions,
 ) -> Result<Response, ApiError> {
     ruler.0.registry.supports("DeleteRuleGroup")?;
-    remove(&ruler, &tenant(&extensions)?, NO_GROUP, |namespaced| namespaced.namespace == namespace && namespaced.group.name == name).await
+    remove(&ruler, &Caller::of(&extensions)?, NO_GROUP, |namespaced| namespaced.namespace == namespace && namespaced.group.name == name)
+        .await
 }
 
 async fn remove(
     ruler: &Ruler,
-    tenant: &TenantId,
+    caller: &Caller,
     none: &'static str,
     is_meant: impl Fn(&NamespacedGroup) -> bool,
 ) -> Result<Response, ApiError> {
     let change = |groups: &mut Vec<NamespacedGroup>| {
         let before = groups.len();
-        groups.retain(|namespaced| !is_meant(namespaced));
+        groups.retain(|namespaced| !(is_meant(namespaced) && caller.sees(namespaced)));
         if groups.len() < before { Ok(()) } else { Err(RegistryError::NotFound(none)) }
     };
-    ruler.0.registry.change(tenant, change).await?;
+    ruler.0.registry.change(&caller.tenant, change).await?;
     Ok(accepted(ruler))
 }
 
@@ -209,8 +242,8 @@ fn answer(status: StatusCode, data: Value, error: &str) -> Response {
 }
 
 async fn states(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensions) -> Response {
-    let tenant = match tenant(&extensions) {
-        Ok(tenant) => tenant,
+    let caller = match Caller::of(&extensions) {
+        Ok(caller) => caller,
         Err(error) => return (error.status(), error.body()).into_response(),
     };
     let params = params(query);
@@ -226,14 +259,14 @@ async fn states(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensi
     let (names, groups, files) = (all("rule_name"), all("rule_group"), all("file"));
     let is_wanted = |rule: &Rule| (kind.is_empty() || (kind == "alert") == rule.is_alert()) && is_asked(&names, rule.name());
     let shown =
-        ruler.0.groups_of(&tenant).into_iter().filter(|running| is_asked(&files, &running.key.1) && is_asked(&groups, &running.key.2));
+        caller.running_groups(&ruler).into_iter().filter(|running| is_asked(&files, &running.key.1) && is_asked(&groups, &running.key.2));
     let shown = shown.map(|running| {
         let current = running.current.lock().clone();
         let rules = current.rules().zip(&current.compiled.warnings).filter(|((rule, _), _)| is_wanted(rule));
         let rules: Vec<Value> =
             rules.map(|((rule, state), warnings)| shown_rule(rule, state, current.send_error.as_ref(), warnings)).collect();
         let evaluated = current.states.iter().find_map(|state| state.evaluated);
-        json!({
+        let mut shown = json!({
             "name": running.key.2,
             "file": running.key.1,
             "rules": rules,
@@ -241,7 +274,11 @@ async fn states(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensi
             "limit": current.compiled.group.limit,
             "lastEvaluation": evaluated.map_or_else(never, |(at, _)| rfc3339(at)),
             "evaluationTime": evaluated.map_or(0.0, |(_, took)| took.as_secs_f64()),
-        })
+        });
+        if let Some(policy) = &running.policy {
+            shown["streamPolicy"] = json!(policy.texts());
+        }
+        shown
     });
     let is_narrowed = !kind.is_empty() || !names.is_empty();
     let shown: Vec<Value> =
@@ -250,12 +287,12 @@ async fn states(State(ruler): State<Ruler>, query: RawQuery, extensions: Extensi
 }
 
 async fn alerts(State(ruler): State<Ruler>, extensions: Extensions) -> Response {
-    let tenant = match tenant(&extensions) {
-        Ok(tenant) => tenant,
+    let caller = match Caller::of(&extensions) {
+        Ok(caller) => caller,
         Err(error) => return (error.status(), error.body()).into_response(),
     };
     let of_group = |running: Arc<RunningGroup>| running.current.lock().states.iter().flat_map(shown_alerts).collect::<Vec<_>>();
-    let alerts: Vec<Value> = ruler.0.groups_of(&tenant).into_iter().flat_map(of_group).collect();
+    let alerts: Vec<Value> = caller.running_groups(&ruler).into_iter().flat_map(of_group).collect();
     answer(StatusCode::OK, json!({ "alerts": alerts }), "")
 }
 

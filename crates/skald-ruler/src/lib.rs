@@ -6,6 +6,7 @@
 //!   and `unit_test` share it.
 //! - `running` is the task of a group: it follows the `schedule`, catches up, and keeps its state in the object store (`saved`).
 //! - `send` delivers alerts and samples.
+//! - A group keeps the stream `policy` of the caller who created it (`stored`), and every query of the group carries it.
 //!
 //! A possibly incomplete query result never fires or resolves an alert.
 
@@ -20,12 +21,14 @@ mod lint;
 mod lookups;
 mod memory;
 mod metrics;
+mod policy;
 mod registry;
 mod ruler;
 mod running;
 mod saved;
 mod schedule;
 mod send;
+mod stored;
 mod unit_test;
 mod yaml;
 

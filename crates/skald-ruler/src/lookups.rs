@@ -20,7 +20,8 @@ const LINE_CHARS_MAX: usize = 500;
 pub(crate) struct Renderer<'a> {
     context: EvaluationContext<'a>,
     expr: Option<&'a MetricExpr>,
-    tags: &'a str,
+    /// The rule's own query, whose tags and policy all others take.
+    own: &'a TaggedQuery,
     /// The time of queries: `now` less the group's `query_offset`.
     at: Timestamp,
     now: Timestamp,
@@ -47,14 +48,20 @@ pub(crate) fn failed(why: impl std::fmt::Display) -> String {
 }
 
 impl<'a> Renderer<'a> {
-    pub(crate) fn new(context: EvaluationContext<'a>, expr: Option<&'a MetricExpr>, tags: &'a str, at: Timestamp, now: Timestamp) -> Self {
-        Renderer { context, expr, tags, at, now, samples: HashMap::new(), lines: HashMap::new() }
+    pub(crate) fn new(
+        context: EvaluationContext<'a>,
+        expr: Option<&'a MetricExpr>,
+        own: &'a TaggedQuery,
+        at: Timestamp,
+        now: Timestamp,
+    ) -> Self {
+        Renderer { context, expr, own, at, now, samples: HashMap::new(), lines: HashMap::new() }
     }
 
     /// Fails only if a query does; other errors are in the text.
     pub(crate) async fn render(&mut self, template: &Template, sample: &Sample) -> Result<String, QueryFailure> {
-        let (EvaluationContext { querier, tenant, .. }, tags) = (self.context, self.tags);
-        let tagged = |text: &str| TaggedQuery { text: text.to_owned(), tags: tags.to_owned() };
+        let (EvaluationContext { querier, tenant, .. }, own) = (self.context, self.own);
+        let tagged = |text: &str| TaggedQuery { text: text.to_owned(), ..own.clone() };
         loop {
             match self.attempt(template, sample) {
                 Ok(text) => return Ok(text),

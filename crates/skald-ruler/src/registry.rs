@@ -1,5 +1,6 @@
 //! Rule storage: read-only files in a folder, and documents in the object store that the API edits.
 
+use crate::stored::NamespacedGroup;
 use crate::{CheckedFile, Finding, Group, check};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -21,13 +22,6 @@ const ATTEMPTS_MAX: usize = 10;
 
 /// Identifies a group: tenant, namespace, name.
 pub(crate) type GroupKey = (TenantId, String, String);
-
-/// A group and its namespace.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct NamespacedGroup {
-    pub(crate) namespace: String,
-    pub(crate) group: Group,
-}
 
 /// A tenant's groups that were set through the API.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -53,6 +47,8 @@ pub(crate) enum RegistryError {
     Refused(String),
     #[error("{0}")]
     NotFound(&'static str),
+    #[error("this namespace has a group of this name that reads streams outside your own: choose another name")]
+    Hidden,
     /// Grafana recognises this message as meaning that rules are read-only.
     #[error("{0} unsupported in rule local store")]
     FilesOnly(&'static str),
@@ -65,7 +61,7 @@ impl RegistryError {
             Self::Document(source) => source.kind(),
             Self::Unreadable(..) => ErrorKind::Corrupt,
             Self::Busy => ErrorKind::Unavailable,
-            Self::Refused(_) | Self::FilesOnly(_) => ErrorKind::InvalidInput,
+            Self::Refused(_) | Self::Hidden | Self::FilesOnly(_) => ErrorKind::InvalidInput,
             Self::NotFound(_) => ErrorKind::NotFound,
         }
     }
@@ -97,7 +93,7 @@ impl Registry {
     }
 
     /// All groups. A file's group overrides an API group with the same key.
-    pub(crate) async fn load(&self) -> Result<BTreeMap<GroupKey, Group>, RegistryError> {
+    pub(crate) async fn load(&self) -> Result<BTreeMap<GroupKey, NamespacedGroup>, RegistryError> {
         self.read_files().await;
         if self.is_files_only {
             return Ok(self.of_files());
@@ -125,11 +121,7 @@ impl Registry {
                     Err(error) => return Err(error),
                 },
             };
-            all.extend(
-                groups
-                    .into_iter()
-                    .map(|namespaced| ((tenant.clone(), namespaced.namespace, namespaced.group.name.clone()), namespaced.group)),
-            );
+            all.extend(groups.into_iter().map(|namespaced| keyed(&tenant, namespaced)));
         }
         all.extend(self.of_files());
         Ok(all)
@@ -151,7 +143,7 @@ impl Registry {
     pub(crate) async fn of_tenant(&self, tenant: &TenantId) -> Result<Vec<NamespacedGroup>, RegistryError> {
         if self.is_files_only {
             let own = self.of_files().into_iter().filter(|(key, _)| key.0 == *tenant);
-            return Ok(own.map(|((_, namespace, _), group)| NamespacedGroup { namespace, group }).collect());
+            return Ok(own.map(|(_, namespaced)| namespaced).collect());
         }
         Ok(self.read(tenant).await?.1.groups)
     }
@@ -187,11 +179,12 @@ impl Registry {
         }
     }
 
-    fn of_files(&self) -> BTreeMap<GroupKey, Group> {
+    fn of_files(&self) -> BTreeMap<GroupKey, NamespacedGroup> {
         let mut all = BTreeMap::new();
         for (path, (tenant, groups)) in self.files.lock().iter() {
             let namespace = path.file_name().unwrap_or_default().to_string_lossy();
-            all.extend(groups.iter().map(|group| ((tenant.clone(), namespace.clone().into_owned(), group.name.clone()), group.clone())));
+            let namespaced = |group: &Group| NamespacedGroup { namespace: namespace.to_string(), group: group.clone(), policy: None };
+            all.extend(groups.iter().map(|group| keyed(tenant, namespaced(group))));
         }
         all
     }
@@ -213,6 +206,10 @@ impl Registry {
             }
         }
     }
+}
+
+fn keyed(tenant: &TenantId, namespaced: NamespacedGroup) -> (GroupKey, NamespacedGroup) {
+    ((tenant.clone(), namespaced.namespace.clone(), namespaced.group.name.clone()), namespaced)
 }
 
 /// Reads `<folder>/<tenant>/<file>` for all tenants. Skips names that start with a dot, which Kubernetes adds to mounted volumes.

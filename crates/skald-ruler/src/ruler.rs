@@ -1,12 +1,15 @@
 use crate::batch::QueryBatcher;
 use crate::evaluate::CompiledGroup;
 use crate::metrics::Metrics;
+use crate::policy::is_visible;
 use crate::registry::{GroupKey, Registry};
 use crate::running::RunningGroup;
 use crate::saved::{self, SavedStates};
 use crate::send::{DeliveryContext, HttpTransport, Notifier, Recorder, SettingsError, Transport, check_settings};
+use crate::stored::NamespacedGroup;
 use parking_lot::Mutex;
 use skald_config::{RulerConfig, TenantLimits};
+use skald_logql::exec::StreamPolicy;
 use skald_model::seam::{Seams, run_blocking};
 use skald_model::{DiskId, TenantId};
 use skald_rpc::Querier;
@@ -85,16 +88,18 @@ impl RulerState {
         self.share.is_mine(&key.0, self.limits.limits(&key.0).ruler_tenant_shard_size, saved::hash(key))
     }
 
-    /// The metric names that the tenant's other groups record, on any ruler.
-    pub(crate) fn recorded_beside(&self, own: &GroupKey) -> HashSet<String> {
+    /// The metric names that the tenant's other groups with the same policy record, on any ruler.
+    pub(crate) fn recorded_beside(&self, own: &RunningGroup) -> HashSet<String> {
         let running = self.running.lock();
-        let others = running.iter().filter(|(key, _)| key.0 == own.0 && *key != own).map(|(_, (_, versions))| versions.borrow().clone());
+        let is_beside = |other: &RunningGroup| other.key.0 == own.key.0 && other.key != own.key && other.policy == own.policy;
+        let others = running.values().filter(|(other, _)| is_beside(other)).map(|(_, versions)| versions.borrow().clone());
         others.flat_map(|other| other.group.rules.iter().map(|rule| rule.record.clone()).collect::<Vec<_>>()).collect()
     }
 
-    /// The groups of a tenant that this ruler evaluates, by namespace and name.
-    pub(crate) fn groups_of(&self, tenant: &TenantId) -> Vec<Arc<RunningGroup>> {
-        self.running.lock().iter().filter(|(key, _)| key.0 == *tenant && self.owns(key)).map(|(_, (group, _))| group.clone()).collect()
+    /// The groups of a tenant that this ruler evaluates and that a caller with `policy` may see, by namespace and name.
+    pub(crate) fn groups_of(&self, tenant: &TenantId, policy: Option<&StreamPolicy>) -> Vec<Arc<RunningGroup>> {
+        let is_shown = |group: &RunningGroup| group.key.0 == *tenant && self.owns(&group.key) && is_visible(group.policy.as_ref(), policy);
+        self.running.lock().values().filter(|(group, _)| is_shown(group)).map(|(group, _)| group.clone()).collect()
     }
 }
 
@@ -159,16 +164,17 @@ impl Ruler {
         self.0.metrics.groups.set(groups.len() as i64);
         {
             let mut running = self.0.running.lock();
-            running.retain(|key, _| groups.contains_key(key));
-            groups.retain(|key, group| running.get(key).is_none_or(|(_, version)| version.borrow().group != *group));
+            // With another policy it is another group, which must not inherit alerts from streams that it cannot read.
+            running.retain(|key, (old, _)| groups.get(key).is_some_and(|new| new.policy == old.policy));
+            groups.retain(|key, new| running.get(key).is_none_or(|(_, version)| version.borrow().group != new.group));
         }
         if groups.is_empty() {
             return;
         }
         info!(groups = groups.len(), "rules are new or changed");
         let config = self.0.config.clone();
-        let compile =
-            move || groups.into_iter().map(|(key, group)| (key, Arc::new(CompiledGroup::new(group, &config)))).collect::<Vec<_>>();
+        let compile_one = move |NamespacedGroup { group, policy, .. }| Arc::new(CompiledGroup::new(group, policy, &config));
+        let compile = move || groups.into_iter().map(|(key, namespaced)| (key, compile_one(namespaced))).collect::<Vec<_>>();
         for (key, compiled) in run_blocking(self.0.seams.spawner.as_ref(), compile).await.unwrap_or_default() {
             for (rule, warnings) in compiled.group.rules.iter().zip(&compiled.warnings) {
                 warnings.iter().for_each(|why| warn!(tenant = %key.0, group = key.2, rule = rule.name(), why, "a rule looks wrong"));

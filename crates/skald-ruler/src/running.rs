@@ -5,11 +5,13 @@ use crate::alert::TextMap;
 use crate::evaluate::{CompiledGroup, EvaluationContext, RuleState, stale};
 use crate::registry::GroupKey;
 use crate::ruler::RulerState;
-use crate::saved::{SavedRule, carry_over};
+use crate::saved::{self, SavedRule, carry_over};
 use crate::schedule::Schedule;
 use crate::send::Message;
 use parking_lot::Mutex;
+use skald_logql::exec::{Selector, StreamPolicy};
 use skald_model::{ErrorKind, TimeRange, Timestamp};
+use skald_rpc::QueryFailure;
 use skald_runtime::chain;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +28,8 @@ const RESENDS_VALID: u32 = 4;
 /// A group and the state of its rules. Only its task changes them.
 pub(crate) struct RunningGroup {
     pub(crate) key: GroupKey,
+    /// The same in all its versions.
+    pub(crate) policy: Option<StreamPolicy>,
     pub(crate) current: Mutex<GroupState>,
 }
 
@@ -63,7 +67,7 @@ impl GroupState {
 
 impl RunningGroup {
     pub(crate) fn new(key: GroupKey, compiled: Arc<CompiledGroup>) -> Self {
-        RunningGroup { current: Mutex::new(GroupState::new(&key, compiled, Vec::new())), key }
+        RunningGroup { policy: compiled.policy.clone(), current: Mutex::new(GroupState::new(&key, compiled, Vec::new())), key }
     }
 
     /// Runs the newest of `versions` until their sender is dropped.
@@ -95,10 +99,14 @@ impl RunningGroup {
             }
         }
         if ruler.owns(&self.key)
-            && let Err(error) = ruler.saved.remove(&self.key).await
+            && let Err(error) = ruler.saved.remove(&self.state_name()).await
         {
             warn!(error = chain(&error), group = self.key.2, "cannot remove the state of a deleted rule group");
         }
+    }
+
+    fn state_name(&self) -> String {
+        saved::name(&self.key, self.policy.as_ref())
     }
 
     fn schedule(&self) -> Schedule {
@@ -120,7 +128,7 @@ impl RunningGroup {
     /// Resumes from the saved state. A group without one starts after `start`.
     async fn restore(&self, ruler: &RulerState, start: Timestamp) -> Option<Progress> {
         let failed = |error| warn!(error = chain(&error), group = self.key.2, "cannot read the state of a rule group, retrying");
-        let earlier = ruler.saved.load(&self.key).await.map_err(failed).ok()?;
+        let earlier = ruler.saved.load(&self.state_name()).await.map_err(failed).ok()?;
         let answered_at = earlier.iter().filter_map(|(_, state)| state.answered_at).max();
         let current = GroupState::new(&self.key, self.compiled(), earlier);
         *self.current.lock() = current;
@@ -179,11 +187,23 @@ impl RunningGroup {
         let at = tick.minus(compiled.query_offset);
         let lately = TimeRange::new(at.minus(compiled.interval).minus(ruler.config.watermark_max_wait), ruler.seams.clock.now().plus(POLL));
         for selector in compiled.selectors().keys() {
-            if !matches!(ruler.querier.watermark(&self.key.0, selector, lately).await, Ok(Some(watermark)) if watermark > at) {
+            if !matches!(self.watermark(ruler, selector, lately).await, Ok(Some(watermark)) if watermark > at) {
                 return false;
             }
         }
         true
+    }
+
+    /// The watermark of the selector's streams within the group's policy.
+    async fn watermark(&self, ruler: &RulerState, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, QueryFailure> {
+        let Some(policy) = &self.policy else { return ruler.querier.watermark(&self.key.0, selector, range).await };
+        let selector = Selector::parse(selector).map_err(QueryFailure::invalid)?;
+        let parts: Vec<String> = policy.narrow(&selector).map(|part| part.to_string()).collect();
+        let mut watermarks = Vec::new();
+        for part in parts {
+            watermarks.extend(ruler.querier.watermark(&self.key.0, &part, range).await?);
+        }
+        Ok(watermarks.into_iter().min())
     }
 
     /// False if the querier was unavailable for all rules, so that the tick can be tried again.
@@ -224,7 +244,7 @@ impl RunningGroup {
     fn take_orphans(&self, ruler: &RulerState) -> BTreeSet<TextMap> {
         let mut orphans = std::mem::take(&mut self.current.lock().orphans);
         if !orphans.is_empty() {
-            let moved = ruler.recorded_beside(&self.key);
+            let moved = ruler.recorded_beside(self);
             orphans.retain(|series| series.get("__name__").is_none_or(|name| !moved.contains(name)));
         }
         orphans
@@ -256,7 +276,7 @@ impl RunningGroup {
             }
             (current.rules().map(|(rule, state)| SavedRule::of(rule, state)).collect::<Vec<_>>(), hasher.digest())
         };
-        match ruler.saved.save(&self.key, &rules).await {
+        match ruler.saved.save(&self.state_name(), &rules).await {
             Ok(()) => progress.saved = Some((progress.done, digest)),
             Err(error) => warn!(error = chain(&error), group = self.key.2, "cannot save the state of a rule group, retrying"),
         }

@@ -3,8 +3,10 @@
 use crate::Rule;
 use crate::alert::{Alert, Alerts, TextMap};
 use crate::evaluate::RuleState;
+use crate::policy::digest;
 use crate::registry::GroupKey;
 use serde::{Deserialize, Serialize};
+use skald_logql::exec::StreamPolicy;
 use skald_model::Timestamp;
 use skald_store::{ObjectStore, StoreError};
 use std::collections::HashMap;
@@ -57,8 +59,10 @@ pub(crate) fn hash((tenant, namespace, group): &GroupKey) -> u128 {
     xxh3_128(format!("{tenant}\0{namespace}\0{group}").as_bytes())
 }
 
-fn name(key: &GroupKey) -> String {
-    format!("{FOLDER}{}/{:032x}", key.0, hash(key))
+/// The object with a group's state. It names the policy, so that a group never resumes from what one with another policy found.
+pub(crate) fn name(key: &GroupKey, policy: Option<&StreamPolicy>) -> String {
+    let suffix = policy.map(|policy| format!("-{}", digest(policy))).unwrap_or_default();
+    format!("{FOLDER}{}/{:032x}{suffix}", key.0, hash(key))
 }
 
 pub(crate) struct SavedStates {
@@ -73,20 +77,19 @@ impl SavedStates {
         SavedStates { store, listings_begun: AtomicU64::new(0), listed: Default::default() }
     }
 
-    pub(crate) async fn save(&self, key: &GroupKey, rules: &[SavedRule]) -> Result<(), StoreError> {
-        self.store.put(&name(key), serde_json::to_vec(rules).expect("alerts are plain data").into()).await
+    pub(crate) async fn save(&self, name: &str, rules: &[SavedRule]) -> Result<(), StoreError> {
+        self.store.put(name, serde_json::to_vec(rules).expect("alerts are plain data").into()).await
     }
 
-    pub(crate) async fn remove(&self, key: &GroupKey) -> Result<(), StoreError> {
-        self.store.delete(&name(key)).await
+    pub(crate) async fn remove(&self, name: &str) -> Result<(), StoreError> {
+        self.store.delete(name).await
     }
 
-    pub(crate) async fn load(&self, key: &GroupKey) -> Result<Vec<(Rule, RuleState)>, StoreError> {
-        let name = name(key);
+    pub(crate) async fn load(&self, name: &str) -> Result<Vec<(Rule, RuleState)>, StoreError> {
         // The previous owner may replace the object between the listing and the read.
         for is_last in [false, true] {
-            let Some(size) = self.size(&name).await? else { break };
-            match serde_json::from_slice::<Vec<SavedRule>>(&self.store.get_range(&name, 0..size).await?) {
+            let Some(size) = self.size(name).await? else { break };
+            match serde_json::from_slice::<Vec<SavedRule>>(&self.store.get_range(name, 0..size).await?) {
                 Ok(rules) => return Ok(rules.into_iter().map(SavedRule::restored).collect()),
                 Err(error) if is_last => warn!(%error, name, "the saved state of a rule group is damaged, its alerts start over"),
                 Err(_) => {}

@@ -164,7 +164,7 @@ impl TestFile {
         if !self.evaluation_interval.is_zero() {
             config.evaluation_interval = self.evaluation_interval;
         }
-        let groups: Vec<CompiledGroup> = groups.iter().map(|group| CompiledGroup::new(group.clone(), &config)).collect();
+        let groups: Vec<CompiledGroup> = groups.iter().map(|group| CompiledGroup::new(group.clone(), None, &config)).collect();
         let run = |(number, test): (usize, &Test)| {
             (config.external_labels, config.external_url) = (test.external_labels.clone(), test.external_url.clone());
             let name = if test.name.is_empty() { format!("test {number}") } else { test.name.clone() };

@@ -3,6 +3,7 @@
 mod api;
 mod delivery;
 mod faults;
+mod policies;
 mod time;
 
 use crate::alert::{TextMap, elapsed};
@@ -21,10 +22,11 @@ use parking_lot::Mutex;
 use prost::Message;
 use serde_json::Value;
 use skald_config::{Config, Mode, Overrides, Source};
+use skald_logql::exec::StreamPolicy;
 use skald_model::seam::Clock;
 use skald_model::{DiskId, TenantId, TimeRange, Timestamp};
 use skald_rpc::{Querier, QueryFailure, Sample, TaggedQuery};
-use skald_runtime::tenancy::identified;
+use skald_runtime::identified;
 use skald_store::{MemoryStore, ObjectStore};
 use skald_testkit::{SimClock, SimWorld, labels, rows};
 use std::collections::BTreeMap;
@@ -67,9 +69,12 @@ struct Post {
 }
 
 impl FakeServices {
-    fn logs(&self) -> Result<InMemoryQuerier, QueryFailure> {
+    /// The streams that a policy allows.
+    fn logs(&self, policy: Option<&[String]>) -> Result<InMemoryQuerier, QueryFailure> {
         let state = self.state.lock();
         let streams = state.lines.iter().map(|(pod, lines)| (labels(&[("app", "a"), ("pod", pod)]), rows(lines)));
+        let policy = policy.map(|texts| StreamPolicy::from_texts(texts).unwrap());
+        let streams = streams.filter(|(labels, _)| policy.as_ref().is_none_or(|policy| policy.allows(labels)));
         if state.down.contains(&"querier") {
             Err(QueryFailure::unavailable("an ingester is away"))
         } else {
@@ -84,15 +89,15 @@ impl Querier for FakeServices {
         self.state.lock().calls.push(queries.len());
         let query_time = self.state.lock().query_time;
         self.clock.sleep(query_time).await;
-        queries.iter().map(|query| self.logs()?.samples(&query.text, at)).collect()
+        queries.iter().map(|query| self.logs(query.policy.as_deref())?.samples(&query.text, at)).collect()
     }
 
     async fn lines(&self, tenant: &TenantId, query: &TaggedQuery, range: TimeRange, limit: usize) -> Result<Vec<String>, QueryFailure> {
-        self.logs()?.lines(tenant, query, range, limit).await
+        self.logs(query.policy.as_deref())?.lines(tenant, query, range, limit).await
     }
 
     async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, QueryFailure> {
-        self.logs()?.watermark(tenant, selector, range).await
+        self.logs(None)?.watermark(tenant, selector, range).await
     }
 }
 
@@ -151,7 +156,7 @@ impl World {
         let config = skald_config::load(&source, &*sim.disk).map_err(|error| error.to_string())?.config;
         let limits = Overrides::load(&config, sim.disk.clone()).unwrap();
         let group = Group::parse(&format!("rules: [{{alert: A, expr: '{LINES}'}}]")).unwrap();
-        let tick_zero = Schedule::of(&TenantId::parse("t").unwrap(), &CompiledGroup::new(group, &config.ruler)).next(sim.clock.now());
+        let tick_zero = Schedule::of(&TenantId::parse("t").unwrap(), &CompiledGroup::new(group, None, &config.ruler)).next(sim.clock.now());
         sim.clock.advance(elapsed(sim.clock.now().0, tick_zero) + SECOND);
         let services = Arc::new(FakeServices { clock: sim.clock.clone(), state: Mutex::default() });
         Ok(World {
@@ -229,7 +234,14 @@ impl World {
     }
 
     fn call(&self, ruler: &Ruler, method: &str, path: &str, body: &str) -> (u16, String) {
-        let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "t").body(Body::from(body.to_owned()));
+        self.call_as(&[], ruler, method, path, body)
+    }
+
+    /// With a policy that allows these pods, if any are given.
+    fn call_as(&self, pods: &[&str], ruler: &Ruler, method: &str, path: &str, body: &str) -> (u16, String) {
+        let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "t");
+        let request = pods.iter().fold(request, |request, pod| request.header("x-prom-label-policy", format!("t:%7Bpod=%22{pod}%22%7D")));
+        let request = request.body(Body::from(body.to_owned()));
         let answer = self.sim.spawner.run(identified(ruler.routes(), true).oneshot(request.unwrap())).unwrap();
         let status = answer.status().as_u16();
         (status, String::from_utf8_lossy(&self.sim.spawner.run(answer.into_body().collect()).unwrap().to_bytes()).into_owned())
