@@ -18,7 +18,7 @@ use futures::channel::oneshot;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_config::{Config, TenantLimits};
-use skald_logql::exec::{LineFilters, Selector, Selectors};
+use skald_logql::exec::{LineFilters, Selectors};
 use skald_model::seam::{Seams, WorkDropped, run_on_pool, run_steps, within};
 use skald_model::{DiskId, ErrorKind, Generation, LogPosition, TenantId};
 use skald_rpc::{
@@ -370,17 +370,16 @@ impl skald_rpc::Ingester for Ingester {
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
         self.check_running().map_err(TailError::Unavailable)?;
-        let (cpu, text) = (self.inner.seams.cpu.as_ref(), request.selector.clone());
+        let (cpu, texts) = (self.inner.seams.cpu.as_ref(), request.selectors().to_vec());
         let stopped = |stopped: WorkDropped| TailError::Unavailable(stopped.to_string());
-        let selector = run_on_pool(cpu, move || Selector::parse(&text)).await.map_err(stopped)?;
-        let selector = selector.map_err(|error| TailError::Selector(error.to_string()))?;
-        let live = self.inner.tails.subscribe(tenant, selector);
+        let selectors = run_on_pool(cpu, move || Selectors::parse(&texts)).await.map_err(stopped)?;
+        let selectors = selectors.map_err(|error| TailError::Selector(error.to_string()))?;
+        let live = self.inner.tails.subscribe(tenant, selectors.clone());
         let live = live.ok_or_else(|| TailError::Unavailable("Ingester is shutting down".to_owned()))?;
         // In this order, every entry since `from` is in the memtables or will come live.
         let (memtables, tenant) = (self.inner.shared.memtables(), tenant.clone());
         let Some(from) = request.resume_from.filter(|from| *from == self.inner.flusher.unflushed_from()) else { return Ok(live) };
-        let missed = move || Selectors::parse(&[request.selector]).map(|selectors| catch_up(&memtables, from, &tenant, &selectors));
-        let missed = run_on_pool(cpu, missed).await.map_err(stopped)?.map_err(|error| TailError::Selector(error.to_string()))?;
+        let missed = run_on_pool(cpu, move || catch_up(&memtables, from, &tenant, &selectors)).await.map_err(stopped)?;
         Ok(stream::iter(missed).map(Ok).chain(live).boxed())
     }
 

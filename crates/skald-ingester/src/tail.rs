@@ -5,7 +5,7 @@ use crate::metrics::Metrics;
 use futures::stream::{self, StreamExt};
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
-use skald_logql::exec::{Selector, Selectors};
+use skald_logql::exec::Selectors;
 use skald_model::{Generation, StreamChunks, StreamRows, TenantId, TimeRange};
 use skald_rpc::{TailBatch, TailMark, TailStream};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ struct Readers {
 }
 
 struct Reader {
-    selector: Selector,
+    selectors: Selectors,
     queue: Mutex<Queue>,
     changed: Notify,
     metrics: Metrics,
@@ -59,15 +59,15 @@ impl Tails {
     pub(crate) fn publish<'a>(&self, tenant: &TenantId, streams: impl Iterator<Item = &'a StreamRows> + Clone) {
         let readers = self.readers.read();
         for reader in readers.by_tenant.get(tenant).into_iter().flatten() {
-            for stream in streams.clone().filter(|stream| reader.selector.matches(&stream.labels)) {
+            for stream in streams.clone().filter(|stream| reader.selectors.matches(&stream.labels)) {
                 reader.offer(stream);
             }
         }
     }
 
     /// Subscribes to rows published from now on. Returns `None` if the ingester is stopping.
-    pub(crate) fn subscribe(self: &Arc<Self>, tenant: &TenantId, selector: Selector) -> Option<TailStream> {
-        let reader = Arc::new(Reader { selector, queue: Mutex::default(), changed: Notify::new(), metrics: self.metrics.clone() });
+    pub(crate) fn subscribe(self: &Arc<Self>, tenant: &TenantId, selectors: Selectors) -> Option<TailStream> {
+        let reader = Arc::new(Reader { selectors, queue: Mutex::default(), changed: Notify::new(), metrics: self.metrics.clone() });
         {
             let mut readers = self.readers.write();
             if readers.closed {

@@ -1,6 +1,6 @@
 //! A querier over memory for tests of whole requests.
 
-use crate::{Metrics, Querier, QuerierDependencies};
+use crate::{Caller, Metrics, Querier, QuerierDependencies, QueryTags};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_block::{ObjectInfo, ObjectWriter, WriterOptions};
@@ -26,7 +26,8 @@ pub(crate) struct World {
     pub(crate) store: Arc<WatchedStore>,
     /// The ingester disk that the next stored object comes from.
     pub(crate) disk: DiskId,
-    generations: u64,
+    /// The generation of the last stored object.
+    pub(crate) generations: u64,
 }
 
 /// A store that remembers what was read.
@@ -74,6 +75,11 @@ impl ObjectStore for WatchedStore {
 
 pub(crate) fn tenant(id: &str) -> TenantId {
     TenantId::parse(id).expect("a valid id")
+}
+
+/// A caller with default limits, for tests without a querier.
+pub(crate) fn caller(ids: &[&str]) -> Caller {
+    Caller::new(ids.iter().copied().map(tenant).collect(), &Limits::default(), QueryTags::default(), crate::request::work::tests::work(1))
 }
 
 impl World {

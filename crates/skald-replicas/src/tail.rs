@@ -103,7 +103,7 @@ impl TailSubject {
     /// What an ingester has in memory, and whether it has flushed more.
     async fn held(&self, contact: &Contact, disk: DiskId, range: TimeRange) -> Result<(Vec<SelectedRows>, bool), TailError> {
         let request = SelectRequest {
-            selectors: vec![self.request.selector.clone()],
+            selectors: self.request.selectors().to_vec(),
             line_filters: String::new(),
             range,
             listing: None,

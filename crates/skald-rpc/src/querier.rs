@@ -21,6 +21,8 @@ pub struct TaggedQuery {
     pub text: String,
     /// As in `X-Query-Tags`.
     pub tags: String,
+    /// The query sees only streams that match one of these selectors. `None` means all streams.
+    pub policy: Option<Vec<String>>,
 }
 
 /// One series of an instant query.

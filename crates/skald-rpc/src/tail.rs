@@ -7,6 +7,8 @@ pub const MISSED_NAMED_MAX: usize = 1000;
 #[derive(Debug, Clone)]
 pub struct TailRequest {
     pub selector: String,
+    /// Selectors that each match a part of what `selector` does. If there are any, only their streams are wanted. Older ingesters ignore them.
+    pub narrowed: Vec<String>,
     /// Asks for the entries from this generation on too, as named by [`TailMark::Stopped`]. An ingester that cannot send them all sends none.
     pub resume_from: Option<Generation>,
 }
@@ -14,7 +16,12 @@ pub struct TailRequest {
 impl TailRequest {
     /// For the entries that are acknowledged from now on.
     pub fn new(selector: impl Into<String>) -> Self {
-        TailRequest { selector: selector.into(), resume_from: None }
+        TailRequest { selector: selector.into(), narrowed: Vec::new(), resume_from: None }
+    }
+
+    /// The wanted streams match any of these.
+    pub fn selectors(&self) -> &[String] {
+        if self.narrowed.is_empty() { std::slice::from_ref(&self.selector) } else { &self.narrowed }
     }
 }
 

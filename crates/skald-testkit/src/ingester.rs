@@ -3,7 +3,7 @@ use bytes::Bytes;
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
-use skald_logql::exec::{Selector, Selectors};
+use skald_logql::exec::Selectors;
 use skald_model::{DiskId, Generation, GenerationPart, StreamChunks, StreamRows, TenantId};
 use skald_rpc::{
     Coverage, Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, SelectedRows, TailBatch,
@@ -30,7 +30,7 @@ struct Tails {
 
 struct FakeReader {
     tenant: TenantId,
-    selector: Selector,
+    selectors: Selectors,
     batches: UnboundedSender<Result<TailBatch, TailError>>,
 }
 
@@ -79,7 +79,7 @@ impl Ingester for FakeIngester {
         if matches!(result, Ok(()) | Err(PushError::Refused(_))) {
             let tails = self.tails.lock();
             for reader in tails.readers.iter().filter(|reader| reader.tenant == *tenant) {
-                let wanted = batch.streams.iter().filter(|stream| reader.selector.matches(&stream.labels));
+                let wanted = batch.streams.iter().filter(|stream| reader.selectors.matches(&stream.labels));
                 let rows = wanted.cloned().collect();
                 // A reader that left is of no interest.
                 let _ = reader.batches.unbounded_send(Ok(TailBatch { rows, ..TailBatch::default() }));
@@ -114,13 +114,13 @@ impl Ingester for FakeIngester {
     }
 
     async fn tail(&self, tenant: &TenantId, request: TailRequest) -> Result<TailStream, TailError> {
-        let selector = Selector::parse(&request.selector).map_err(|error| TailError::Selector(error.to_string()))?;
+        let selectors = Selectors::parse(request.selectors()).map_err(|error| TailError::Selector(error.to_string()))?;
         let mut tails = self.tails.lock();
         if tails.refused {
             return Err(TailError::Unavailable("told to refuse".to_owned()));
         }
         let (batches, stream): (_, UnboundedReceiver<_>) = unbounded();
-        tails.readers.push(FakeReader { tenant: tenant.clone(), selector, batches });
+        tails.readers.push(FakeReader { tenant: tenant.clone(), selectors, batches });
         Ok(stream.boxed())
     }
 

@@ -4,8 +4,8 @@ use skald_model::Timestamp;
 use skald_rpc::MissedEntries;
 use skald_testkit::{labels, rows};
 
-fn wants(app: &str) -> Selector {
-    Selector::parse(&format!("{{app=\"{app}\"}}")).expect("valid")
+fn wants(apps: &[&str]) -> Selectors {
+    Selectors::parse(&Vec::from_iter(apps.iter().map(|app| format!("{{app=\"{app}\"}}")))).expect("valid")
 }
 
 fn tails() -> Arc<Tails> {
@@ -21,7 +21,7 @@ fn stream(app: &str, entries: &[(i64, &str)]) -> StreamRows {
 }
 
 fn subscribe(tails: &Arc<Tails>, of: &str, app: &'static str) -> TailStream {
-    tails.subscribe(&tenant(of), wants(app)).expect("it is open")
+    tails.subscribe(&tenant(of), wants(&[app])).expect("it is open")
 }
 
 /// The queued batch, if any.
@@ -45,6 +45,14 @@ fn a_reader_gets_the_streams_of_its_tenant_that_match_in_order() {
     let batch = waiting(&mut stream_a).expect("three entries wait");
     assert_eq!((lines(&batch), batch.missed), (vec!["two".to_owned(), "one".to_owned(), "five".to_owned()], MissedEntries::default()));
     assert!(waiting(&mut stream_a).is_none());
+}
+
+#[test]
+fn a_reader_with_several_selectors_gets_each_of_their_streams_once() {
+    let tails = tails();
+    let mut reader = tails.subscribe(&tenant("t"), wants(&["a", "c", "a"])).expect("it is open");
+    tails.publish(&tenant("t"), ["a", "b", "c"].map(|app| stream(app, &[(1, app)])).iter());
+    assert_eq!(lines(&waiting(&mut reader).expect("two entries wait")), ["a", "c"]);
 }
 
 #[test]
@@ -117,5 +125,5 @@ fn a_stream_ends_after_what_waits_when_the_ingester_stops() {
     assert_eq!(lines(&waiting(&mut reader).expect("it waits")), ["last"]);
     assert_eq!(waiting(&mut reader).expect("it waits").mark, Some(TailMark::Stopped(Generation(7))));
     assert!(reader.next().now_or_never().expect("it has ended").is_none());
-    assert!(tails.subscribe(&tenant("t"), wants("a")).is_none());
+    assert!(tails.subscribe(&tenant("t"), wants(&["a"])).is_none());
 }

@@ -244,6 +244,9 @@ pub struct TailRequest {
     /// Asks for the entries from this generation on too. An ingester that cannot send them all sends none.
     #[prost(uint64, optional, tag = "3")]
     pub resume_from: ::core::option::Option<u64>,
+    /// Selectors that each match a part of what `selector` does. If there are any, only their streams are wanted. Older ingesters ignore them.
+    #[prost(string, repeated, tag = "4")]
+    pub narrowed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TailResponse {

@@ -8,8 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use skald_config::{Limits, render_value};
-use skald_runtime::LOKI_VERSION;
-use skald_runtime::tenancy::RequestTenants;
+use skald_runtime::{LOKI_VERSION, Permit};
 
 /// The limits that are shown, under the names that clients know.
 const PUBLISHED: [&str; 18] = [
@@ -48,8 +47,15 @@ pub(super) async fn tenant(State(querier): State<Querier>, request: Request) -> 
 
 /// The limits of the tenant named in the header. The header is honoured here even if requests do not require it.
 fn published(querier: &Querier, request: &Request) -> Result<Map<String, Value>, Refused> {
-    let tenant = RequestTenants::found(request.extensions()).named_tenant().map_err(Refused::Tenancy)?;
-    Ok(shown(querier.caller(vec![tenant], QueryTags::default()).limits()))
+    let permit = Permit::found(request.extensions());
+    let tenant = permit.named_tenant().map_err(Refused::Tenancy)?;
+    let is_restricted = permit.policy(&tenant).is_some();
+    let mut limits = shown(querier.caller(vec![tenant], QueryTags::default()).limits());
+    if is_restricted {
+        // These rules name the labels of other streams.
+        limits.insert("retention_stream".to_owned(), json!([]));
+    }
+    Ok(limits)
 }
 
 fn shown(limits: &Limits) -> Map<String, Value> {

@@ -19,18 +19,16 @@ use crate::request::caller::{Caller, QueryTags};
 use crate::request::error::QueryError;
 use crate::request::params::{ParamError, Params};
 use crate::request::record::Record;
-use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, get, on};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use skald_model::ErrorKind;
 use skald_rpc::http_status;
-use skald_runtime::tenancy::{RequestTenants, TenancyError};
-use skald_runtime::{chain, query_of};
+use skald_runtime::tenancy::TenancyError;
+use skald_runtime::{Permit, Routes, chain, query_of, route};
 use tower_http::compression::CompressionLayer;
 
 const FORM_BYTES_MAX: usize = 10 << 20;
@@ -40,39 +38,28 @@ const JSON: &str = "application/json; charset=UTF-8";
 
 impl Querier {
     /// The routes of the query API.
-    pub fn routes(&self) -> Router {
-        fn get_or_post<H, T>(handler: H) -> MethodRouter<Querier>
-        where
-            H: axum::handler::Handler<T, Querier>,
-            T: 'static,
-        {
-            on(MethodFilter::GET.or(MethodFilter::POST), handler)
-        }
-        Router::new()
-            .route("/loki/api/v1/query_range", get_or_post(query::query_range))
-            .route("/loki/api/v1/query", get_or_post(query::query))
-            .route("/loki/api/v1/labels", get_or_post(metadata::labels))
-            .route("/loki/api/v1/label", get_or_post(metadata::labels))
-            .route("/loki/api/v1/label/{name}/values", get_or_post(metadata::label_values))
-            .route("/loki/api/v1/series", get_or_post(metadata::series))
-            .route("/loki/api/v1/index/stats", get_or_post(stats::index_stats))
-            .route("/loki/api/v1/detected_labels", get_or_post(detected::labels))
-            .route("/loki/api/v1/detected_fields", get_or_post(detected::fields))
-            .route("/loki/api/v1/detected_field/{name}/values", get_or_post(detected::values))
-            .route("/loki/api/v1/patterns", get_or_post(patterns::patterns))
-            .route("/loki/api/v1/index/volume", get_or_post(volume::volume))
-            .route("/loki/api/v1/index/volume_range", get_or_post(volume::volume_range))
-            .route("/loki/api/v1/drilldown-limits", get(limits::drilldown))
-            .route("/config/tenant/v1/limits", get(limits::tenant))
-            .route("/api/prom/query", get_or_post(legacy::query))
-            .route("/api/prom/label", get_or_post(metadata::labels))
-            .route("/api/prom/label/{name}/values", get_or_post(metadata::label_values))
-            .route("/api/prom/series", get_or_post(metadata::series))
-            .route("/loki/api/v1/format_query", get_or_post(format::format_query))
+    pub fn routes(&self) -> Routes {
+        Routes::new()
+            .on(&route::QUERY_RANGE, query::query_range)
+            .on(&route::QUERY, query::query)
+            .on(&route::LEGACY_QUERY, legacy::query)
+            .on(&route::LABELS, metadata::labels)
+            .on(&route::LABEL_VALUES, metadata::label_values)
+            .on(&route::SERIES, metadata::series)
+            .on(&route::INDEX_STATS, stats::index_stats)
+            .on(&route::DETECTED_LABELS, detected::labels)
+            .on(&route::DETECTED_FIELDS, detected::fields)
+            .on(&route::DETECTED_FIELD_VALUES, detected::values)
+            .on(&route::PATTERNS, patterns::patterns)
+            .on(&route::VOLUME, volume::volume)
+            .on(&route::VOLUME_RANGE, volume::volume_range)
+            .on(&route::DRILLDOWN_LIMITS, limits::drilldown)
+            .on(&route::TENANT_LIMITS, limits::tenant)
+            .on(&route::FORMAT_QUERY, format::format_query)
             .layer(from_fn_with_state(self.clone(), observe))
             .layer(CompressionLayer::new().gzip(true))
-            .route("/loki/api/v1/tail", get_or_post(tail::tail))
-            .route("/api/prom/tail", get_or_post(tail::legacy))
+            .on(&route::TAIL, tail::tail)
+            .on(&route::LEGACY_TAIL, tail::legacy)
             .with_state(self.clone())
     }
 }
@@ -86,6 +73,8 @@ struct ReadRequest {
 /// An error response.
 enum Refused {
     Tenancy(TenancyError),
+    /// The answer would tell of streams that the caller's policy hides.
+    Restricted(&'static str),
     Query(QueryError),
 }
 
@@ -105,6 +94,7 @@ impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let (status, text) = match self {
             Refused::Tenancy(error) => (error.status(), error.body()),
+            Refused::Restricted(why) => (StatusCode::FORBIDDEN, why.to_owned()),
             Refused::Query(error) => {
                 let status = http_status(error.kind());
                 let text = match error.kind() {
@@ -126,7 +116,7 @@ impl IntoResponse for Refused {
 
 async fn asked(querier: &Querier, request: Request) -> Result<ReadRequest, Refused> {
     let record = request.extensions().get::<Record>().cloned().unwrap_or_default();
-    let caller = caller(querier, &RequestTenants::found(request.extensions()), request.headers(), record)?;
+    let caller = caller(querier, &Permit::found(request.extensions()), request.headers(), record)?;
     if request.headers().get_all(header::ACCEPT).iter().any(|value| value.as_bytes().starts_with(PARQUET)) {
         let why = "support for Parquet encoded responses is disabled. Enable with -frontend.support-parquet-encoding=true";
         return Err(QueryError::Unsupported(why).into());
@@ -138,13 +128,13 @@ async fn asked(querier: &Querier, request: Request) -> Result<ReadRequest, Refus
 }
 
 /// Identifies the caller: one tenant, or several if multi-tenant queries are enabled.
-fn caller(querier: &Querier, requested: &RequestTenants, headers: &HeaderMap, record: Record) -> Result<Caller, Refused> {
+fn caller(querier: &Querier, permit: &Permit, headers: &HeaderMap, record: Record) -> Result<Caller, Refused> {
     let config = querier.config();
-    let tenants = requested.tenants().map_err(Refused::Tenancy)?;
+    let tenants = permit.tenants().map_err(Refused::Tenancy)?;
     if tenants.len() > 1 && !config.querier.multi_tenant_queries_enabled {
         return Err(Refused::Tenancy(TenancyError::Multiple));
     }
-    let caller = querier.caller_of(tenants, QueryTags::of(headers), record);
+    let caller = querier.caller_of(tenants, QueryTags::of(headers), record).with_policies(|tenant| permit.policy(tenant));
     let caller = if config.querier.per_request_limits_enabled { caller.tightened(headers)? } else { caller };
     Ok(if wants_no_cache(headers) { caller.without_cache() } else { caller })
 }
@@ -162,6 +152,7 @@ async fn params_of(request: Request) -> Result<Params, Refused> {
         kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/x-www-form-urlencoded"))
     };
     let form = if parts.method == Method::POST && is_form(&parts.headers) { read_form(body).await? } else { Vec::new() };
+    Permit::found(&parts.extensions).audit_form(&form);
     Ok(Params::parse(query, &form))
 }
 

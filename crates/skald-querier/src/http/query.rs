@@ -55,6 +55,11 @@ async fn answer(
     headers: &HeaderMap,
 ) -> Result<Response, Refused> {
     if params.explain()? {
+        if caller.is_restricted() {
+            return Err(Refused::Restricted(
+                "explain is not available under a stream policy, because it describes the tenant's other streams too",
+            ));
+        }
         let profiler = caller.work().profile();
         let encode = move |answer: Answer| explain::encode(&profiler, &answer);
         return Ok(json(querier.query_and(caller, request, encode).await?));

@@ -17,8 +17,8 @@ use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
 use skald_model::ErrorKind;
 use skald_model::seam::{Clock, within};
-use skald_runtime::chain;
 use skald_runtime::tenancy::TenancyError;
+use skald_runtime::{Permit, chain};
 use std::time::Duration;
 
 const PING_EVERY: Duration = Duration::from_secs(1);
@@ -32,6 +32,8 @@ const FRAME_BYTES_MAX: usize = 64 << 10;
 const REASON_BYTES_MAX: usize = 123;
 /// The close reason at shutdown.
 const STOPPING: &str = "the server is shutting down";
+/// The close reason when a credential or a grant has ended or narrowed.
+const REVOKED: &str = "your access has ended or changed";
 
 pub(super) async fn tail(State(querier): State<Querier>, request: Request) -> Response {
     upgrade(querier, request, false).await
@@ -42,8 +44,9 @@ pub(super) async fn legacy(State(querier): State<Querier>, request: Request) -> 
     upgrade(querier, request, true).await
 }
 
-/// A tail request and its encoding flags.
+/// A tail request, its encoding flags and what allows it.
 struct TailParameters {
+    permit: Permit,
     request: TailRequest,
     flags: Vec<String>,
 }
@@ -64,6 +67,7 @@ async fn upgrade(querier: Querier, mut request: Request, legacy: bool) -> Respon
 
 async fn begin(querier: &Querier, request: Request, legacy: bool) -> Result<(WebSocketUpgrade, Caller, TailParameters), Refused> {
     let (mut parts, body) = request.into_parts();
+    let permit = Permit::found(&parts.extensions);
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
     let ReadRequest { caller, params, headers } = asked(querier, Request::from_parts(parts, body)).await?;
     if caller.tenants().len() > 1 {
@@ -86,7 +90,7 @@ async fn begin(querier: &Querier, request: Request, legacy: bool) -> Result<(Web
     };
     let upgrade = upgrade.map_err(|_| QueryError::Unsupported("Bad Request"))?;
     let upgrade = upgrade.max_message_size(FRAME_BYTES_MAX).max_frame_size(FRAME_BYTES_MAX);
-    Ok((upgrade, caller, TailParameters { request, flags }))
+    Ok((upgrade, caller, TailParameters { permit, request, flags }))
 }
 
 /// Why a tail ended.
@@ -95,6 +99,8 @@ enum End {
     ClientGone,
     /// The process is shutting down.
     Stopping,
+    /// The caller may no longer read what the tail began with.
+    Revoked,
     Failed(QueryError),
 }
 
@@ -104,6 +110,7 @@ impl End {
         match self {
             End::ClientGone => String::new(),
             End::Stopping => STOPPING.to_owned(),
+            End::Revoked => REVOKED.to_owned(),
             End::Failed(error) => chain(error),
         }
     }
@@ -133,18 +140,22 @@ async fn follow(caller: &Caller, writer: &mut Writer<'_>, frames: &mut SplitStre
         () = writer.run() => End::ClientGone,
         () = until_left(frames) => End::ClientGone,
         () = querier.tails().stopping() => End::Stopping,
+        () = wanted.permit.revoked() => End::Revoked,
         () = querier.clock().sleep(querier.config().querier.tail_max_duration) => End::Failed(QueryError::TailDuration),
     }
 }
 
-/// Sends pending messages and the close frame, then waits for the client's reply.
+/// Sends pending messages, unless access was revoked, and the close frame. Then waits for the client's reply.
 async fn say_goodbye(end: End, writer: &mut Writer<'_>, frames: &mut SplitStream<WebSocket>) {
-    let frame = match end {
+    let frame = match &end {
         End::ClientGone => return,
         End::Stopping => close_frame(close_code::AWAY, STOPPING),
-        End::Failed(error) => close_frame(close_code::ERROR, &text_of(&error)),
+        End::Revoked => close_frame(close_code::POLICY, REVOKED),
+        End::Failed(error) => close_frame(close_code::ERROR, &text_of(error)),
     };
-    writer.run().await;
+    if !matches!(end, End::Revoked) {
+        writer.run().await;
+    }
     // The client may already have disconnected.
     let _ = writer.sink.send(Frame::Close(Some(frame))).await;
     until_left(frames).await;
@@ -208,7 +219,7 @@ impl Writer<'_> {
     }
 
     fn frame(&self, message: &Message) -> Frame {
-        let TailParameters { request, flags } = self.wanted;
+        let TailParameters { request, flags, .. } = self.wanted;
         let json = encode::tail_message(&message.streams, &message.missed.named, flags, &message.warnings, request.form == Form::Legacy);
         self.querier.metrics().tail_bytes.inc_by(json.len() as u64);
         self.record.sent(message.entries, !message.missed.is_empty());

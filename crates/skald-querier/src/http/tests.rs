@@ -1,12 +1,14 @@
 mod bounds;
+mod policies;
 mod query_log;
+mod tails;
 
 use crate::testing::{World, tenant};
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, header};
 use http_body_util::BodyExt;
 use skald_config::{Config, Limits};
-use skald_runtime::tenancy::identified;
+use skald_runtime::identified;
 use skald_testkit::{labels, rows};
 use tower::ServiceExt;
 

@@ -1,3 +1,4 @@
+use crate::request::caller::Caller;
 use crate::request::stats::QueryStats;
 use skald_logql::exec::{LogEntries, MetricResult};
 
@@ -10,6 +11,14 @@ pub struct Answer {
 }
 
 impl Answer {
+    /// Records the statistics for the query log, and leaves in the answer those that the caller may see.
+    pub(crate) fn record_for(&mut self, caller: &Caller) {
+        caller.work().record().answered(&self.stats, self.warnings.len());
+        if caller.is_restricted() {
+            self.stats = self.stats.without_work();
+        }
+    }
+
     /// Truncates the result to `max` series, with a warning if any are dropped.
     pub(crate) fn cut_series(&mut self, max: usize) {
         let series = match &mut self.data {

@@ -34,7 +34,6 @@ impl Querier {
     ) -> Result<T, QueryError> {
         let started = self.monotonic();
         let params = self.admit(caller, &mut request)?;
-        let record = caller.work().record();
         // Keep only the text while the query is queued.
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
@@ -48,7 +47,7 @@ impl Querier {
             answer.cut_series(caller.limits().max_query_series);
             answer.stats.queue_time = queue_time;
             answer.stats.exec_time = self.monotonic() - started;
-            record.answered(&answer.stats, answer.warnings.len());
+            answer.record_for(caller);
             caller.work().steps(answer.steps(), move || then(answer)).await
         };
         self.in_turn(caller, evaluate).await

@@ -39,7 +39,7 @@ impl Querier {
         let (reader, mut in_force) = (self.reader(caller), self.deletes().in_force().await?);
         let (mut days, _timer) = (Days::default(), caller.work().time(Step::Index));
         if !checks::is_hidden(wanted.selector(), caller) {
-            let find = || Days::find(self.ingester(), &reader, caller.tenants(), wanted.clone(), range);
+            let find = || Days::find(self.ingester(), &reader, caller, wanted.clone(), range);
             in_force.check(caller.tenants(), range)?;
             days = find().await?;
             // The ingesters may have reported a delete that was accepted before this query began.

@@ -5,7 +5,9 @@ use crate::request::params::ParamError;
 use crate::request::work::Work;
 use axum::http::HeaderMap;
 use skald_config::{Limits, TenantLimits};
+use skald_logql::exec::StreamPolicy;
 use skald_model::TenantId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Header with a query's tags, as comma-separated `name=value` pairs.
@@ -15,12 +17,14 @@ const WAITING_BYTES: u64 = 16 << 10;
 /// Longest tags that are kept, in bytes.
 const TAGS_MAX: usize = 1024;
 
-/// Per-request context: tenants, limits, query tags and the work handle.
+/// Per-request context: tenants, stream policies, limits, query tags and the work handle.
 #[derive(Debug, Clone)]
 pub struct Caller {
     tenants: Arc<[TenantId]>,
     /// The tenants' ids, joined.
     key: Arc<str>,
+    /// Of the tenants whose streams the caller may not all read.
+    policies: BTreeMap<TenantId, StreamPolicy>,
     limits: Arc<Limits>,
     tags: QueryTags,
     takes_cached: bool,
@@ -36,7 +40,29 @@ impl Caller {
         let limits = of_each.reduce(|one, other| Arc::new(one.strictest(&other))).unwrap_or_default();
         let key = tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|");
         work.record().of_caller(&key, tags.as_str(), work.budget());
-        Caller { tenants, key: key.into(), limits, tags, takes_cached: true, request_bytes: 0, work }
+        Caller { tenants, key: key.into(), policies: BTreeMap::new(), limits, tags, takes_cached: true, request_bytes: 0, work }
+    }
+
+    /// Sets the policy of each tenant. `None` allows all its streams.
+    pub(crate) fn with_policies<'a>(self, of: impl Fn(&TenantId) -> Option<&'a StreamPolicy>) -> Self {
+        let policies = self.tenants.iter().filter_map(|tenant| of(tenant).map(|policy| (tenant.clone(), policy.clone()))).collect();
+        Caller { policies, ..self }
+    }
+
+    pub(crate) fn policy(&self, tenant: &TenantId) -> Option<&StreamPolicy> {
+        self.policies.get(tenant)
+    }
+
+    /// Whether any of the tenants has a policy.
+    pub(crate) fn is_restricted(&self) -> bool {
+        !self.policies.is_empty()
+    }
+
+    /// For the keys of caches: a text that callers share only if they have the same policies for the same tenants.
+    pub(crate) fn policies_key(&self) -> Option<Arc<str>> {
+        // Only the lines of selectors begin with a brace.
+        let lines = self.policies.iter().flat_map(|(tenant, policy)| [tenant.as_str(), policy.key()]);
+        self.is_restricted().then(|| lines.collect::<Vec<_>>().join("\n").into())
     }
 
     /// Applies the request's own limits where they are stricter.

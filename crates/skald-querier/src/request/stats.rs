@@ -114,6 +114,12 @@ impl QueryStats {
         self.cache.add(&other.cache);
     }
 
+    /// Only what describes the answer. The counts of work are 0: objects, blocks and caches are shared with streams that a policy hides.
+    pub(crate) fn without_work(&self) -> Self {
+        let QueryStats { unreadable, series_cut, entries_returned, exec_time, queue_time, .. } = *self;
+        QueryStats { unreadable, series_cut, entries_returned, exec_time, queue_time, ..QueryStats::default() }
+    }
+
     /// Whether nothing is missing from the answer.
     pub fn is_complete(&self) -> bool {
         self.unreadable == 0 && self.series_cut == 0

@@ -8,7 +8,7 @@ use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, Query
 use async_trait::async_trait;
 use axum::http::StatusCode;
 use futures::StreamExt;
-use skald_logql::exec::LeafState;
+use skald_logql::exec::{LeafState, StreamPolicy};
 use skald_logql::plan::{MetricPlan, Plan, plan};
 use skald_model::{TenantId, TimeRange, Timestamp};
 use skald_rpc::{QueryFailure, Sample, TaggedQuery, http_status};
@@ -22,9 +22,16 @@ const AT_ONCE: usize = 4;
 /// Tags of work that is done for several rules.
 const TAGS: &str = "source=ruler";
 
+/// A query with its policy compiled.
+struct Rule<'a> {
+    query: &'a TaggedQuery,
+    policy: Option<StreamPolicy>,
+}
+
 /// A query's plan and, for each leaf, any state computed by a shared scan.
 struct Planned {
     plan: MetricPlan,
+    policy: Option<StreamPolicy>,
     counted: Vec<Option<LeafState>>,
 }
 
@@ -33,20 +40,23 @@ impl skald_rpc::Querier for Querier {
     async fn evaluate(&self, tenant: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, QueryFailure>> {
         let mut results = Vec::with_capacity(queries.len());
         for batch in queries.chunks(BATCH_MAX) {
-            let mut planned = Vec::with_capacity(batch.len());
+            let (mut rules, mut planned) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
             for query in batch {
+                let rule = self.rule(tenant, query).await;
                 // A query that is refused here is refused again below, where that is logged.
-                planned.push(self.plan_rule(tenant, query, at).await.ok().flatten());
+                planned.push(if let Ok(rule) = &rule { self.plan_rule(tenant, rule, at).await.ok().flatten() } else { None });
+                rules.push(rule);
             }
             let _memory_of_states = self.share_scans(tenant, &mut planned).await;
-            let answers: Vec<_> = batch.iter().zip(planned).map(|(query, planned)| self.answer_rule(tenant, query, at, planned)).collect();
+            let answer = |(rule, planned): (Result<_, _>, _)| async move { self.answer_rule(tenant, rule?, at, planned).await };
+            let answers: Vec<_> = rules.into_iter().zip(planned).map(answer).collect();
             results.extend(futures::stream::iter(answers).buffered(AT_ONCE).collect::<Vec<_>>().await);
         }
         results
     }
 
     async fn lines(&self, tenant: &TenantId, query: &TaggedQuery, range: TimeRange, limit: usize) -> Result<Vec<String>, QueryFailure> {
-        let caller = self.ruler(tenant, &query.tags);
+        let caller = self.ruler(tenant, &query.tags, self.rule(tenant, query).await?.policy.as_ref());
         let step = Some(Duration::from_secs(1));
         let request = QueryRequest { start: range.start, step, limit: limit as u64, ..instant(query, range.end) };
         match complete(self.logged(&caller, self.query(&caller, request)).await?)? {
@@ -60,11 +70,11 @@ impl skald_rpc::Querier for Querier {
     }
 
     async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, QueryFailure> {
-        let caller = self.ruler(tenant, TAGS);
+        let caller = self.ruler(tenant, TAGS, None);
         let find = async {
             let wanted = shared_scan::streams_of(&caller, selector).await?;
             let reader = self.reader(&caller);
-            Days::find(self.ingester(), &reader, caller.tenants(), wanted, range).await?.all(&reader, range).await
+            Days::find(self.ingester(), &reader, &caller, wanted, range).await?.all(&reader, range).await
         };
         let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
         if !sources.warnings.is_empty() {
@@ -75,15 +85,23 @@ impl skald_rpc::Querier for Querier {
 }
 
 impl Querier {
-    fn ruler(&self, tenant: &TenantId, tags: &str) -> Caller {
-        self.caller(vec![tenant.clone()], QueryTags::new(tags)).with_timeout_of_rules()
+    fn ruler(&self, tenant: &TenantId, tags: &str, policy: Option<&StreamPolicy>) -> Caller {
+        self.caller(vec![tenant.clone()], QueryTags::new(tags)).with_policies(|_| policy).with_timeout_of_rules()
     }
 
-    async fn plan_rule(&self, tenant: &TenantId, query: &TaggedQuery, at: Timestamp) -> Result<Option<Planned>, QueryError> {
-        let (caller, mut request) = (self.ruler(tenant, &query.tags), instant(query, at));
+    /// Compiles the query's policy on the CPU pool.
+    async fn rule<'a>(&self, tenant: &TenantId, query: &'a TaggedQuery) -> Result<Rule<'a>, QueryFailure> {
+        let Some(texts) = query.policy.clone() else { return Ok(Rule { query, policy: None }) };
+        let policy = self.ruler(tenant, TAGS, None).work().on_pool(move || Ok(StreamPolicy::from_texts(&texts))).await;
+        let policy = policy.map_err(unanswered)?.map_err(|error| QueryFailure::invalid(format!("invalid stream policy: {error}")))?;
+        Ok(Rule { query, policy: Some(policy) })
+    }
+
+    async fn plan_rule(&self, tenant: &TenantId, Rule { query, policy }: &Rule<'_>, at: Timestamp) -> Result<Option<Planned>, QueryError> {
+        let (caller, mut request) = (self.ruler(tenant, &query.tags, policy.as_ref()), instant(query, at));
         let params = self.admit(&caller, &mut request)?;
         Ok(match caller.work().on_pool(move || Ok(plan(&skald_logql::parse(&request.text)?, &params)?)).await? {
-            Plan::Metric(plan) => Some(Planned { counted: plan.leaves().iter().map(|_| None).collect(), plan }),
+            Plan::Metric(plan) => Some(Planned { counted: plan.leaves().iter().map(|_| None).collect(), plan, policy: policy.clone() }),
             Plan::Log(_) => None,
         })
     }
@@ -91,19 +109,19 @@ impl Querier {
     async fn answer_rule(
         &self,
         tenant: &TenantId,
-        query: &TaggedQuery,
+        Rule { query, policy }: Rule<'_>,
         at: Timestamp,
         planned: Option<Planned>,
     ) -> Result<Vec<Sample>, QueryFailure> {
-        let caller = self.ruler(tenant, &query.tags);
+        let caller = self.ruler(tenant, &query.tags, policy.as_ref());
         let answer = async {
-            let Some(Planned { plan, counted }) = planned.filter(|planned| planned.counted.iter().any(Option::is_some)) else {
+            let Some(Planned { plan, counted, .. }) = planned.filter(|planned| planned.counted.iter().any(Option::is_some)) else {
                 return self.query(&caller, instant(query, at)).await;
             };
             caller.work().record().asked("metric", &query.text, (at, at), None);
             let mut answer = self.in_turn(&caller, self.metric(&caller, plan, counted, None)).await?;
             answer.cut_series(caller.limits().max_query_series);
-            caller.work().record().answered(&answer.stats, answer.warnings.len());
+            answer.record_for(&caller);
             Ok(answer)
         };
         let AnswerData::Metric(result) = complete(self.logged(&caller, answer).await?)? else {

@@ -1,4 +1,4 @@
-//! Leaves with the same selector and window are counted in one pass: entries are found, fetched and decoded once.
+//! Leaves with the same selector, window and stream policy are counted in one pass: entries are found, fetched and decoded once.
 
 use super::{Planned, TAGS};
 use crate::evaluate::state::State;
@@ -8,7 +8,7 @@ use crate::sources::unit::units;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, Selection, Selector, Stats,
+    Batch, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, Selection, Selector, Stats, StreamPolicy,
 };
 use skald_logql::plan::{LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
@@ -24,20 +24,22 @@ impl Querier {
     ///
     /// If a scan cannot complete a leaf, its query evaluates it separately, so that one rule's failure does not affect the others.
     pub(super) async fn share_scans(&self, tenant: &TenantId, planned: &mut [Option<Planned>]) -> Vec<Caller> {
-        let mut scans: BTreeMap<_, (Vec<_>, Vec<_>)> = BTreeMap::new();
-        for Planned { plan, counted } in planned.iter_mut().flatten() {
+        let mut scans: BTreeMap<_, (_, Vec<_>, Vec<_>)> = BTreeMap::new();
+        for Planned { plan, policy, counted } in planned.iter_mut().flatten() {
+            let policy = policy.as_ref();
             for (leaf, slot) in plan.leaves().iter().zip(counted) {
                 let mut matchers: Vec<String> = leaf.selector().matchers().iter().map(ToString::to_string).collect();
                 matchers.sort();
-                let (leaves, slots) = scans.entry((matchers, leaf.fetch().start, leaf.fetch().end)).or_default();
+                let key = (matchers, policy.map(StreamPolicy::key), leaf.fetch().start, leaf.fetch().end);
+                let (_, leaves, slots) = scans.entry(key).or_insert((policy, Vec::new(), Vec::new()));
                 leaves.push(leaf.clone());
                 slots.push(slot);
             }
         }
-        scans.retain(|(_, start, end), (leaves, _)| leaves.len() > 1 && *end <= start.plus(WINDOW_MAX));
+        scans.retain(|(_, _, start, end), (_, leaves, _)| leaves.len() > 1 && *end <= start.plus(WINDOW_MAX));
         let mut callers = Vec::new();
-        for (leaves, slots) in scans.into_values() {
-            let caller = self.ruler(tenant, &format!("{TAGS},shared_by={}", leaves.len()));
+        for (policy, leaves, slots) in scans.into_values() {
+            let caller = self.ruler(tenant, &format!("{TAGS},shared_by={}", leaves.len()), policy);
             if let Ok(Some(Members(states))) = self.logged(&caller, self.in_turn(&caller, self.scan_together(&caller, leaves))).await {
                 slots.into_iter().zip(states).for_each(|(slot, state)| *slot = state);
                 callers.push(caller);

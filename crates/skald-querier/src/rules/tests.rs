@@ -26,7 +26,7 @@ fn world() -> World {
 }
 
 fn query(text: &str) -> TaggedQuery {
-    TaggedQuery { text: text.replace("APP", "{app=\"a\"}"), tags: String::new() }
+    TaggedQuery { text: text.replace("APP", "{app=\"a\"}"), ..TaggedQuery::default() }
 }
 
 fn evaluate(world: &World, texts: &[&str]) -> Vec<Result<Vec<Sample>, QueryFailure>> {
@@ -86,4 +86,38 @@ fn the_watermark_is_at_the_slowest_stream_and_lines_are_the_newest() {
     assert_eq!([400, 600, 800].map(watermark), [Ok(Some(secs(499))), Ok(Some(secs(699))), Ok(None)]);
     let lines = block_on(world.querier.lines(&tenant("t"), &query("APP |= `error`"), TimeRange::new(secs(0), secs(600)), 2));
     assert_eq!(lines.expect("complete"), ["level=error id=588", "level=error id=595"]);
+}
+
+fn for_pods(pods: &[&str], text: &str) -> TaggedQuery {
+    TaggedQuery { policy: Some(pods.iter().map(|pod| format!("{{pod=\"{pod}\"}}")).collect()), ..query(text) }
+}
+
+#[test]
+fn rules_share_scans_only_under_the_same_policy() {
+    let (world, text) = (world(), r#"sum(count_over_time(APP != "x" [5m]))"#);
+    let ask = |queries: &[TaggedQuery]| {
+        let results = block_on(world.querier.evaluate(&tenant("t"), queries, Timestamp::from_secs(600)));
+        let values = results.into_iter().map(|samples| samples.expect("answered").first().map(|sample| sample.value));
+        (values.collect::<Vec<_>>(), world.store.take_reads().len())
+    };
+    let queries = [query(text), for_pods(&["1"], text), for_pods(&["2"], text), for_pods(&["1", "2"], text), for_pods(&[], text)];
+    let want = [Some(499.0), Some(300.0), Some(199.0), Some(499.0), None];
+    assert_eq!(ask(&queries).0, want);
+    let (twice, ten_times) = (ask(&[&queries[..]; 2].concat()), ask(&[&queries[..]; 10].concat()));
+    assert_eq!((twice.0, ten_times.0), (want.repeat(2), want.repeat(10)));
+    assert!(twice.1 > 0 && twice.1 == ten_times.1, "{} and {} reads", twice.1, ten_times.1);
+}
+
+#[test]
+fn lines_are_those_of_the_allowed_streams() {
+    let (world, range) = (world(), TimeRange::new(Timestamp::from_secs(400), Timestamp::from_secs(900)));
+    let lines = block_on(world.querier.lines(&tenant("t"), &for_pods(&["2"], "APP"), range, 1));
+    assert_eq!(lines.expect("complete"), ["level=info id=499"]);
+}
+
+#[test]
+fn a_rule_whose_policy_cannot_be_read_fails_alone() {
+    let broken = TaggedQuery { policy: Some(vec!["{pod=".to_owned()]), ..query("rate(APP[5m])") };
+    let results = block_on(world().querier.evaluate(&tenant("t"), &[broken, query("rate(APP[5m])")], Timestamp::from_secs(600)));
+    assert!(matches!(&results[..], [Err(error), Ok(_)] if error.message.starts_with("invalid stream policy")), "{results:?}");
 }

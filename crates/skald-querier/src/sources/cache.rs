@@ -1,8 +1,8 @@
 //! The result cache: per-object partial states that later queries can reuse.
 //!
-//! Data objects are immutable, so a leaf's state over one is too, and the next query with the same [fragment](RangeLeaf::fragment) can
-//! reuse it. In-memory rows are never cached. Nor is an object with rows excluded from this query: duplicates depend on the other sources,
-//! and an unreadable block may be readable later.
+//! Data objects are immutable, so a leaf's state over one is too, and the next query with the same [fragment](RangeLeaf::fragment) and
+//! stream policies can reuse it. In-memory rows are never cached. Nor is an object with rows excluded from this query: duplicates depend on
+//! the other sources, and an unreadable block may be readable later.
 //!
 //! If the states of some objects add up to a whole day, that is cached too. While the day has the same objects and no rows in memory, it
 //! need not be listed again.
@@ -46,6 +46,8 @@ struct Key {
     subject: Subject,
     /// Whether streams carry the name of their tenant.
     is_named: bool,
+    /// See [`Caller::policies_key`].
+    policies: Option<Arc<str>>,
     fragment: Arc<str>,
 }
 
@@ -72,8 +74,8 @@ impl Weighter<Key, Entry> for Weight {
             Entry::State(state) => state.heap_bytes(),
             Entry::Objects(objects) => size_of_val(&objects[..]),
         };
-        // A query's keys share the fragment, but each is charged for it because the others may be evicted.
-        bytes as u64 + key.fragment.len() as u64 + ENTRY_OVERHEAD
+        // A query's keys share their texts, but each is charged for them because the others may be evicted.
+        (bytes + key.fragment.len() + key.policies.as_deref().map_or(0, str::len)) as u64 + ENTRY_OVERHEAD
     }
 }
 
@@ -106,6 +108,7 @@ pub(crate) struct LeafCache {
     cache: Arc<ResultCache>,
     fragment: Arc<str>,
     is_named: bool,
+    policies: Option<Arc<str>>,
     /// Whether the leaf has a single window, and so can only use states of whole objects.
     whole_only: bool,
     range: TimeRange,
@@ -128,12 +131,12 @@ impl LeafCache {
         let fragment = leaf.fragment().filter(|_| cache.entry_max > 0 && caller.takes_cached())?.clone();
         cache.follow(catalog);
         let (is_named, whole_only) = (caller.tenants().len() > 1, leaf.has_one_window());
-        let (stored, stored_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
-        Some(LeafCache { cache: cache.clone(), fragment, is_named, whole_only, range: leaf.fetch(), stored, stored_bytes })
+        let (policies, stored, stored_bytes) = (caller.policies_key(), AtomicU64::new(0), AtomicU64::new(0));
+        Some(LeafCache { cache: cache.clone(), fragment, is_named, policies, whole_only, range: leaf.fetch(), stored, stored_bytes })
     }
 
     fn key(&self, subject: Subject) -> Key {
-        Key { subject, is_named: self.is_named, fragment: self.fragment.clone() }
+        Key { subject, is_named: self.is_named, policies: self.policies.clone(), fragment: self.fragment.clone() }
     }
 
     fn state(&self, object: u64) -> Option<Arc<PartialState>> {

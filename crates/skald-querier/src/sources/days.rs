@@ -5,6 +5,7 @@
 
 use super::Sources;
 use crate::request::budget::MemoryReservation;
+use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::sources::gather::{self, Asked, Builder};
 use crate::sources::memory;
@@ -12,7 +13,7 @@ use crate::sources::reader::Reader;
 use crate::sources::tenants::View;
 use crate::sources::wanted::{MatchingWanted, Wanted};
 use skald_logql::plan::Direction;
-use skald_model::{Day, TenantId, TimeRange, Timestamp};
+use skald_model::{Day, TimeRange, Timestamp};
 use skald_rpc::Ingester;
 use skald_store::Table;
 use std::cmp::Reverse;
@@ -72,14 +73,13 @@ impl Days {
     pub(crate) async fn find(
         ingester: &dyn Ingester,
         reader: &Reader,
-        tenants: &[TenantId],
+        caller: &Caller,
         wanted: Arc<dyn Wanted>,
         range: TimeRange,
     ) -> Result<Self, QueryError> {
         let (mut days, mut rows, mut by_day) = (Days::default(), Vec::new(), BTreeMap::<Day, Vec<_>>::new());
-        for view in View::of_all(tenants, wanted.selector()) {
-            let (selectors, part) = (vec![view.selector().to_string()], memory::Part::RowsFor(wanted.pipeline()));
-            let mut in_memory = memory::select(ingester, reader, view.tenant(), selectors, range, part).await?;
+        for view in View::of_all(caller, std::slice::from_ref(wanted.selector()))? {
+            let mut in_memory = memory::select(ingester, reader, &view, range, memory::Part::RowsFor(wanted.pipeline())).await?;
             let _store = reader.work.reads_store();
             for table in reader.catalog.tables_beside(view.tenant(), range, &in_memory.told).await {
                 by_day.entry(table.id.day).or_default().push((days.tenants.len(), table));

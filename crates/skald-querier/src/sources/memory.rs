@@ -2,9 +2,10 @@
 
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
+use crate::sources::tenants::View;
 use futures::TryStreamExt;
 use skald_logql::exec::Pipeline;
-use skald_model::{DiskId, GenerationPart, TenantId, TimeRange};
+use skald_model::{DiskId, GenerationPart, TimeRange};
 use skald_rpc::{Copies, Coverage, Ingester, Listing, Replication, SelectError, SelectRequest, Selected, SelectedRows};
 use skald_store::{DataObject, Origin, ReportedObjects};
 use std::collections::{BTreeMap, HashSet};
@@ -49,12 +50,11 @@ pub(crate) enum Part<'a> {
     RowsFor(&'a Pipeline),
 }
 
-/// Asks for a tenant's streams that any of `selectors` matches.
+/// Asks for the streams of a view.
 pub(crate) async fn select(
     ingester: &dyn Ingester,
     reader: &Reader,
-    tenant: &TenantId,
-    selectors: Vec<String>,
+    view: &View,
     range: TimeRange,
     part: Part<'_>,
 ) -> Result<InMemory, QueryError> {
@@ -63,7 +63,7 @@ pub(crate) async fn select(
     let line_filters =
         if let (Part::RowsFor(pipeline), true) = (&part, with_objects) { pipeline.line_filters_text() } else { String::new() };
     let request = SelectRequest {
-        selectors,
+        selectors: view.texts(),
         line_filters,
         range,
         listing: if let Part::Labels(listing) = part { Some(listing) } else { None },
@@ -73,7 +73,7 @@ pub(crate) async fn select(
         time_left: reader.work.time_left(),
         replies: reader.work.record().replies(),
     };
-    let Selected { covered, missing, rows } = ingester.select(tenant, request).await.map_err(failed)?;
+    let Selected { covered, missing, rows } = ingester.select(view.tenant(), request).await.map_err(failed)?;
     let rows = rows.try_collect().await.map_err(failed)?;
     let mut in_memory = InMemory { covered: HashSet::new(), copies: BTreeMap::new(), missing, told: ReportedObjects::NOTHING, rows };
     for Coverage { disk, generations, objects, reaches_back, copies, tallies: _ } in covered {
@@ -101,7 +101,7 @@ mod tests {
     use skald_logql::exec::{Selector, Selectors};
     use skald_logql::parse_matchers;
     use skald_logql::plan::{Params, Plan, plan};
-    use skald_model::{Labels, TenantId, Timestamp};
+    use skald_model::{Labels, Timestamp};
 
     const NAMES: [&str; 4] = ["app", "_env1", "rate", TENANT_LABEL];
     const VALUES: [&str; 12] = ["", "a", "b", "ab", "a\nb", "\"", "\\", "`", "é", "\u{0}", "\u{feff}~", " a"];
@@ -141,11 +141,11 @@ mod tests {
             streams in prop::collection::vec(labels(), 1..8),
             tenants in prop::sample::subsequence(vec!["a", "ab", "b"], 1..=3),
         ) {
-            let tenants: Vec<TenantId> = tenants.into_iter().map(|id| TenantId::parse(id).expect("valid")).collect();
             let selectors: Vec<Selector> = of_each.into_iter().map(planned).collect();
-            for tenant in &tenants {
-                let views = selectors.iter().flat_map(|selector| View::of_all(&tenants, selector)).filter(|view| view.tenant() == tenant);
-                let texts: Vec<String> = views.map(|view| view.selector().to_string()).collect();
+            let caller = crate::testing::caller(&tenants);
+            let views = View::of_all(&caller, &selectors).expect("there is no policy");
+            for tenant in caller.tenants() {
+                let texts: Vec<String> = views.iter().filter(|view| view.tenant() == tenant).flat_map(View::texts).collect();
                 let sent = Selectors::parse(&texts).expect("what is sent can be read");
                 for labels in &streams {
                     // With several tenants, matchers on the tenant label match the tenant id.

@@ -5,6 +5,7 @@ use crate::request::error::QueryError;
 use crate::sources::memory::InMemory;
 use crate::sources::reader::Reader;
 use crate::sources::sieve::{Sieve, Sifted};
+use crate::sources::tenants::View;
 use futures::{Stream, StreamExt};
 use skald_block::StreamTable;
 use skald_logql::exec::Selector;
@@ -268,9 +269,22 @@ pub(crate) fn missing(error: &ReadError) -> String {
     format!("entries are missing from this answer: {}", chain(error))
 }
 
+/// The streams of an object that are in `view`, ascending. `label_values` are as for [`matching_streams`].
+pub(crate) fn streams_in_view(table: &StreamTable, view: &View, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
+    match view.selectors() {
+        [selector] => matching_streams(table, selector, label_values),
+        selectors => {
+            let mut is_found = vec![false; table.len()];
+            let found = selectors.iter().flat_map(|selector| matching_streams(table, selector, label_values));
+            found.for_each(|stream| is_found[stream as usize] = true);
+            (0..table.len() as u32).filter(|stream| is_found[*stream as usize]).collect()
+        }
+    }
+}
+
 /// The streams of an object that match `selector`, and `label_values` for labels that every stream has. Equality matchers use the postings;
 /// the others filter the result.
-pub(crate) fn matching_streams(table: &StreamTable, selector: &Selector, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
+fn matching_streams(table: &StreamTable, selector: &Selector, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
     let mut narrowed: Option<Vec<u32>> = None;
     for (name, value) in selector.equalities() {
         let with = table.streams_with(name, value);

@@ -1,7 +1,10 @@
-//! Queries over several tenants: each tenant's streams carry its name.
+//! Which streams of each tenant a query sees. Stream policies are applied here: all sources are asked with the selectors of a [`View`].
+//!
+//! In a query over several tenants, each tenant's streams carry its name.
 
-use skald_logql::ast::Matcher;
-use skald_logql::exec::Selector;
+use crate::request::caller::Caller;
+use crate::request::error::QueryError;
+use skald_logql::exec::{Selector, StreamPolicy};
 use skald_model::{Labels, TenantId};
 use std::borrow::Cow;
 
@@ -10,37 +13,50 @@ pub(crate) const TENANT_LABEL: &str = "__tenant_id__";
 /// A stream's own `__tenant_id__` label is renamed to this.
 const ORIGINAL: &str = "original___tenant_id__";
 
+/// Maximum number of selectors that a policy may make of those of a request. Each is looked up in every index.
+const NARROWED_MAX: usize = 1024;
+/// Maximum size of their texts, which are sent to every ingester.
+const NARROWED_BYTES_MAX: usize = 2 << 20;
+
 /// A query's view of one tenant's streams.
 #[derive(Debug, Clone)]
 pub(crate) struct View {
     tenant: TenantId,
-    selector: Selector,
+    /// At least one.
+    selectors: Vec<Selector>,
     is_named: bool,
 }
 
 impl View {
-    /// The tenants that match a selector. With several tenants, matchers on [`TENANT_LABEL`] select tenants instead of streams.
-    pub(crate) fn of_all(tenants: &[TenantId], selector: &Selector) -> Vec<View> {
-        if let [tenant] = tenants {
-            return vec![View { tenant: tenant.clone(), selector: selector.clone(), is_named: false }];
+    /// The caller's views of the streams that match any of `selectors`, without the tenants that can have none. With several tenants,
+    /// matchers on [`TENANT_LABEL`] select tenants instead of streams. Policies always match stored labels.
+    pub(crate) fn of_all(caller: &Caller, selectors: &[Selector]) -> Result<Vec<View>, QueryError> {
+        let (is_named, mut views) = (caller.tenants().len() > 1, Vec::new());
+        for tenant in caller.tenants() {
+            let own = |selector: &Selector| if is_named { for_tenant(selector, tenant) } else { Some(selector.clone()) };
+            let mut selectors: Vec<Selector> = selectors.iter().filter_map(own).collect();
+            if let Some(policy) = caller.policy(tenant) {
+                selectors = narrowed(selectors, policy)?;
+            }
+            if !selectors.is_empty() {
+                views.push(View { tenant: tenant.clone(), selectors, is_named });
+            }
         }
-        let of_tenant = |matcher: &Matcher| matcher.name == TENANT_LABEL;
-        let own = selector.without_label(TENANT_LABEL);
-        let chosen = |tenant: &&TenantId| {
-            let mut matchers = selector.matchers().iter().enumerate().filter(|(_, matcher)| of_tenant(matcher));
-            matchers.all(|(i, _)| selector.matcher_matches(i, tenant.as_str()))
-        };
-        let view = |tenant: &TenantId| View { tenant: tenant.clone(), selector: own.clone(), is_named: true };
-        tenants.iter().filter(chosen).map(view).collect()
+        Ok(views)
     }
 
     pub(crate) fn tenant(&self) -> &TenantId {
         &self.tenant
     }
 
-    /// The selector for this tenant's streams.
-    pub(crate) fn selector(&self) -> &Selector {
-        &self.selector
+    /// The view has the streams whose stored labels match any of these. A stream may match several.
+    pub(crate) fn selectors(&self) -> &[Selector] {
+        &self.selectors
+    }
+
+    /// The selectors, as ingesters take them.
+    pub(crate) fn texts(&self) -> Vec<String> {
+        self.selectors.iter().map(ToString::to_string).collect()
     }
 
     /// Whether [`View::labels`] may have this label where the stream has not.
@@ -73,24 +89,46 @@ impl View {
     }
 }
 
+/// The selector without its matchers on [`TENANT_LABEL`], if they hold for `tenant`.
+fn for_tenant(selector: &Selector, tenant: &TenantId) -> Option<Selector> {
+    let mut on_tenant = selector.matchers().iter().enumerate().filter(|(_, matcher)| matcher.name == TENANT_LABEL);
+    on_tenant.all(|(i, _)| selector.matcher_matches(i, tenant.as_str())).then(|| selector.without_label(TENANT_LABEL))
+}
+
+/// Selectors for the streams that `policy` allows and one of `selectors` matches.
+fn narrowed(selectors: Vec<Selector>, policy: &StreamPolicy) -> Result<Vec<Selector>, QueryError> {
+    let (mut within, wider): (Vec<_>, Vec<_>) = selectors.into_iter().partition(|selector| policy.contains(selector.matchers()));
+    let times = policy.selectors().len();
+    let (count, bytes) = (times * wider.len(), wider.iter().map(|one| times * one.to_string().len() + policy.key().len()).sum::<usize>());
+    if count > NARROWED_MAX || bytes > NARROWED_BYTES_MAX {
+        return Err(QueryError::Limit(format!(
+            "with your stream policy the request has {count} selectors of {bytes} bytes, at most {NARROWED_MAX} selectors and \
+             {NARROWED_BYTES_MAX} bytes are allowed; use fewer or shorter selectors, or include the matchers of one selector of the policy"
+        )));
+    }
+    within.extend(wider.iter().flat_map(|selector| policy.narrow(selector)));
+    Ok(within)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use skald_logql::parse_matchers;
+    use crate::testing::caller;
 
-    fn tenants(ids: &[&str]) -> Vec<TenantId> {
-        ids.iter().map(|id| TenantId::parse(id).expect("valid")).collect()
+    fn under(policy: Option<&[&str]>, ids: &[&str], text: &str) -> Result<Vec<View>, QueryError> {
+        let policy = policy.map(|texts| StreamPolicy::from_texts(texts).expect("selectors"));
+        let caller = caller(ids).with_policies(|tenant| policy.as_ref().filter(|_| tenant.as_str() == "a"));
+        View::of_all(&caller, &[Selector::parse(text).expect("a selector")])
     }
 
     fn views(ids: &[&str], text: &str) -> Vec<View> {
-        let selector = Selector::compile(&parse_matchers(text, true).expect("a selector")).expect("it compiles");
-        View::of_all(&tenants(ids), &selector)
+        under(None, ids, text).expect("there is no policy")
     }
 
     #[track_caller]
     fn check(ids: &[&str], text: &str, want: &[(&str, usize)]) {
         let views = views(ids, text);
-        let found: Vec<_> = views.iter().map(|view| (view.tenant().as_str(), view.selector().matchers().len())).collect();
+        let found: Vec<_> = views.iter().map(|view| (view.tenant().as_str(), view.selectors()[0].matchers().len())).collect();
         assert_eq!(found, want, "{text}");
     }
 
@@ -101,6 +139,27 @@ mod tests {
         check(&["a", "b"], r#"{app="x", __tenant_id__!="b"}"#, &[("a", 1)]);
         check(&["a", "b"], r#"{__tenant_id__=~"a|b", __tenant_id__!~"a.*"}"#, &[("b", 0)]);
         check(&["a"], r#"{__tenant_id__="a"}"#, &[("a", 1)]);
+    }
+
+    #[test]
+    fn a_policy_narrows_the_selectors_of_its_tenant() {
+        let texts =
+            |policy, text| Vec::from_iter(under(Some(policy), &["a", "b"], text).expect("small").iter().map(|v| v.texts().join(" ")));
+        assert_eq!(texts(&[r#"{n="1"}"#, r#"{n="2"}"#], r#"{x="y"}"#), [r#"{x="y",n="1"} {x="y",n="2"}"#, r#"{x="y"}"#]);
+        assert_eq!(texts(&[r#"{n="1"}"#, r#"{n="2"}"#], r#"{n="2"}"#), [r#"{n="2"}"#, r#"{n="2"}"#]);
+        assert_eq!(texts(&[r#"{__tenant_id__="a"}"#], r#"{__tenant_id__="a"}"#), [r#"{__tenant_id__="a"}"#]);
+        assert_eq!(texts(&[], r#"{x="y"}"#), [r#"{x="y"}"#]);
+    }
+
+    #[test]
+    fn narrowed_selectors_are_bounded_in_number_and_size() {
+        let fits = |selectors: usize, bytes: usize| {
+            let policy: Vec<String> = (0..selectors).map(|n| format!("{{n=\"{n}\"}}")).collect();
+            let views =
+                under(Some(&Vec::from_iter(policy.iter().map(String::as_str))), &["a"], &format!("{{x=\"{}\"}}", "y".repeat(bytes)));
+            views.inspect_err(|error| assert_eq!(error.kind(), skald_model::ErrorKind::InvalidInput)).is_ok()
+        };
+        assert_eq!([fits(1024, 1), fits(1025, 1), fits(20, 100_000), fits(21, 100_000)], [true, false, true, false]);
     }
 
     #[test]

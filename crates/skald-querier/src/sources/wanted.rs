@@ -2,6 +2,7 @@
 
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
+use crate::request::stats::IndexUse;
 use crate::sources::Sources;
 use crate::sources::lookup::{self, Answered, IndexFailure};
 use crate::sources::reader::Reader;
@@ -64,7 +65,7 @@ impl MatchingWanted {
 
     /// The streams of an object that are wanted.
     fn choose(&self, table: &StreamTable, label_values: &[(String, Vec<String>)]) -> Vec<u32> {
-        let mut streams = tables::matching_streams(table, self.view.selector(), label_values);
+        let mut streams = tables::streams_in_view(table, &self.view, label_values);
         if self.wanted.pipeline().tests_streams(|name| table.has_name(name) || self.view.may_add(name)) {
             streams.retain(|stream| self.can_match(&table.labels(*stream)));
         }
@@ -86,8 +87,12 @@ pub(crate) async fn objects(
     sources: &mut Sources,
 ) -> Result<Vec<(Arc<DataObject>, StreamChoice)>, QueryError> {
     let label_values = matcher.label_values();
-    let matchers = lookup::matchers(matcher.view.selector(), &label_values);
-    let Known { mut streams, unlisted, held: _held } = known(reader, matcher, range, &tables, matchers, sources).await?;
+    let streams = tables.indexed.iter().map(|table| vec![Vec::new(); table.objects.len()]).collect();
+    let mut known = Known { streams, unlisted: BTreeSet::new(), held: reader.work.budget().hold_nothing() };
+    for selector in matcher.view.selectors() {
+        look_up(reader, matcher, range, &tables, lookup::matchers(selector, &label_values), &mut known, &mut sources.stats.index).await?;
+    }
+    let Known { mut streams, unlisted, held: _held } = known;
     let choose: Arc<Choose> = {
         let matcher = matcher.clone();
         Arc::new(move |table| matcher.choose(table, &label_values))
@@ -103,6 +108,7 @@ pub(crate) async fn objects(
                 sources.stats.index.objects_skipped += 1;
             } else {
                 streams.sort_unstable_by_key(|(stream, _)| *stream);
+                streams.dedup_by_key(|(stream, _)| *stream);
                 objects.push((live, StreamChoice::Known(streams)));
             }
         }
@@ -127,17 +133,16 @@ struct Known {
     held: MemoryReservation,
 }
 
-async fn known(
+/// Adds the streams that the indexes have for one selector.
+async fn look_up(
     reader: &Reader,
     matcher: &Arc<MatchingWanted>,
     range: TimeRange,
     tables: &Tables,
     matchers: Option<Vec<Matcher>>,
-    sources: &mut Sources,
-) -> Result<Known, QueryError> {
-    let used = &mut sources.stats.index;
-    let streams = tables.indexed.iter().map(|table| vec![Vec::new(); table.objects.len()]).collect();
-    let mut known = Known { streams, unlisted: BTreeSet::new(), held: reader.work.budget().hold_nothing() };
+    known: &mut Known,
+    used: &mut IndexUse,
+) -> Result<(), QueryError> {
     let mut to_read = Vec::new();
     let is_search = !matcher.wanted.probe().is_anything();
     for answered in lookup::answers(reader, &tables.indexed, matchers, range, is_search, used).await? {
@@ -168,7 +173,7 @@ async fn known(
         let wanted = reader.work.on_pool(move || Ok(wanted_references(&matcher, range, &batch.streams))).await?;
         known.add(&tables.indexed[table], table, wanted)?;
     }
-    Ok(known)
+    Ok(())
 }
 
 impl Known {

@@ -145,9 +145,10 @@ impl Service for Adapter {
     }
 
     async fn tail(&self, request: Request<wire::TailRequest>) -> Result<Response<Self::TailStream>, Status> {
-        let wire::TailRequest { tenant: id, selector, resume_from } = request.into_inner();
+        let wire::TailRequest { tenant: id, selector, resume_from, narrowed } = request.into_inner();
         let (tenant, resume_from) = (tenant(&id)?, resume_from.map(Generation));
-        let batches = self.ingester.tail(&tenant, TailRequest { selector, resume_from }).await.map_err(|error| put_tail_error(&error))?;
+        let request = TailRequest { selector, narrowed, resume_from };
+        let batches = self.ingester.tail(&tenant, request).await.map_err(|error| put_tail_error(&error))?;
         let batches = batches.map_err(|error| put_tail_error(&error));
         let batches = batches.map_ok(move |batch| stream::iter(tail_responses(tenant.clone(), batch)).map(Ok)).try_flatten();
         Ok(Response::new(batches.take_until(self.stopping.clone()).boxed()))

@@ -172,9 +172,10 @@ async fn questions_keep_all_their_fields() {
                 assert_eq!((of, format!("{came:?}")), (tenant(), format!("{asked:?}")));
             }
             *ingester.tail.answer.lock() = Some(Err(TailError::Selector("no".to_owned())));
-            assert!(any.tail(&tenant(), TailRequest::new("{é")).await.is_err());
+            let request = TailRequest { narrowed: vec!["{a".to_owned(), "{b".to_owned()], ..TailRequest::new("{é") };
+            assert!(any.tail(&tenant(), request.clone()).await.is_err());
             let (of, came) = ingester.tail.asked.lock().take().expect("it was asked");
-            assert_eq!((of, came.selector.as_str()), (tenant(), "{é"));
+            assert_eq!((of, came.selector, came.narrowed), (tenant(), request.selector, request.narrowed));
         }
         .boxed()
     })

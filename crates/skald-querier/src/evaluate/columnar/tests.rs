@@ -9,7 +9,7 @@ use skald_config::{Config, Limits};
 use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
 use skald_logql::plan::{Params, Plan, plan};
 use skald_model::{Labels, Rows, RowsBuilder, TimeRange, Timestamp};
-use skald_runtime::tenancy::identified;
+use skald_runtime::identified;
 use skald_testkit::{SeededRandom, labels, log_lines};
 use std::sync::Arc;
 use tower::ServiceExt;

@@ -11,7 +11,7 @@ use skald_model::StreamRows;
 use skald_model::TenantId;
 use skald_model::seam::{Connection, Network};
 use skald_rpc::{Ingester, PushBatch};
-use skald_runtime::tenancy::identified;
+use skald_runtime::identified;
 use skald_runtime::{HttpServer, SystemClock, TokioNetwork, TokioSpawner};
 use skald_testkit::{FakeIngester, SimWorld, labels, rows};
 use std::sync::Arc;

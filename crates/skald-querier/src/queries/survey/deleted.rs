@@ -5,8 +5,9 @@
 use crate::request::error::QueryError;
 use crate::sources::memory::{self, InMemory};
 use crate::sources::reader::Reader;
+use crate::sources::tenants::View;
 use skald_deletes::Deletion;
-use skald_model::{Labels, Rows, TenantId, TimeRange, Timestamp};
+use skald_model::{Labels, Rows, TimeRange, Timestamp};
 use skald_rpc::{Ingester, Listing};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -61,13 +62,12 @@ impl Deleted {
         &self,
         ingester: &dyn Ingester,
         reader: &Reader,
-        tenant: &TenantId,
-        selectors: Vec<String>,
+        view: &View,
         listing: Listing,
     ) -> Result<InMemory, QueryError> {
         // A stream that stands for others might be deleted.
         let listing = if self.deletions.is_empty() { listing } else { Listing::Streams };
-        let select = |range| memory::select(ingester, reader, tenant, selectors.clone(), range, memory::Part::Labels(listing.clone()));
+        let select = |range| memory::select(ingester, reader, view, range, memory::Part::Labels(listing.clone()));
         let mut in_memory = select(self.range).await?;
         if self.deletions.is_empty() {
             return Ok(in_memory);

@@ -33,14 +33,13 @@ use deleted::Deleted;
 use examples::Examples;
 use futures::StreamExt;
 use parking_lot::Mutex;
-use skald_block::StreamTable;
 use skald_index::{IndexedStream, LabelValues, Reference};
 use skald_logql::ast::{MatchOp, Matcher};
 use skald_logql::exec::Selector;
-use skald_model::{DiskId, Labels, Rows, TenantId, TimeRange, Timestamp};
+use skald_model::{DiskId, Labels, Rows, TimeRange, Timestamp};
 use skald_rpc::{Ingester, Listing, SelectedRows};
 use skald_store::DataObject;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
 
@@ -125,13 +124,7 @@ impl Querier {
         range: TimeRange,
         new: impl Fn() -> S + Sync,
     ) -> Result<(S, Vec<String>, QueryStats), QueryError> {
-        let mut by_tenant = BTreeMap::<TenantId, Vec<View>>::new();
-        for selector in selectors {
-            for view in View::of_all(caller.tenants(), selector) {
-                by_tenant.entry(view.tenant().clone()).or_default().push(view);
-            }
-        }
-        let by_tenant: Vec<(TenantId, Arc<[View]>)> = by_tenant.into_iter().map(|(tenant, views)| (tenant, views.into())).collect();
+        let views: Vec<Arc<View>> = View::of_all(caller, selectors)?.into_iter().map(Arc::new).collect();
         let reader = self.reader(caller);
         let (mut avoid, mut is_first) = (HashSet::new(), true);
         let mut misses = Some(reader.catalog.misses());
@@ -140,9 +133,9 @@ impl Querier {
             let in_force = self.deletes().in_force().await?;
             in_force.check(caller.tenants(), range)?;
             let mut asking = Asking::new(&reader, range, new());
-            for (tenant, views) in &by_tenant {
-                asking.deleted = Deleted::new(in_force.of(tenant), range);
-                if let Some(index) = asking.ask(self.ingester(), tenant, views, &avoid).await? {
+            for view in &views {
+                asking.deleted = Deleted::new(in_force.of(view.tenant()), range);
+                if let Some(index) = asking.ask(self.ingester(), view, &avoid).await? {
                     avoid.insert(index);
                     continue 'anew;
                 }
@@ -200,39 +193,32 @@ impl<S: Survey> Asking<S> {
     }
 
     /// Surveys one tenant from a single snapshot of memory and store. If an index fails, returns its name.
-    async fn ask(
-        &mut self,
-        ingester: &dyn Ingester,
-        tenant: &TenantId,
-        views: &Arc<[View]>,
-        avoid: &HashSet<String>,
-    ) -> Result<Option<String>, QueryError> {
-        let selectors = views.iter().map(|view| view.selector().to_string()).collect();
+    async fn ask(&mut self, ingester: &dyn Ingester, view: &Arc<View>, avoid: &HashSet<String>) -> Result<Option<String>, QueryError> {
         let in_memory = match self.counts {
-            true => memory::select(ingester, &self.reader, tenant, selectors, self.range, memory::Part::Rows).await?,
-            false => self.deleted.streams_in_memory(ingester, &self.reader, tenant, selectors, self.listing.clone()).await?,
+            true => memory::select(ingester, &self.reader, view, self.range, memory::Part::Rows).await?,
+            false => self.deleted.streams_in_memory(ingester, &self.reader, view, self.listing.clone()).await?,
         };
         let _store = self.reader.work.reads_store();
-        let tables = Tables::look_up(&self.reader, tenant, self.range, &in_memory, avoid).await;
+        let tables = Tables::look_up(&self.reader, view.tenant(), self.range, &in_memory, avoid).await;
         self.warnings.extend(tables.warnings);
-        self.add_memory(views, in_memory).await?;
-        if let Some(IndexFailure { table }) = self.add_indexed(views, &tables.indexed).await? {
+        self.add_memory(view, in_memory).await?;
+        if let Some(IndexFailure { table }) = self.add_indexed(view, &tables.indexed).await? {
             return Ok(Some(tables.indexed[table].index.file().name().to_owned()));
         }
-        self.add_objects(views, self.with_choice(views, tables.others)).await?;
+        self.add_objects(view, self.with_choice(view, tables.others)).await?;
         Ok(None)
     }
 
     /// Pairs unindexed objects with the way to find their streams.
-    fn with_choice(&self, views: &Arc<[View]>, objects: Vec<Arc<DataObject>>) -> Vec<(Arc<DataObject>, StreamChoice)> {
+    fn with_choice(&self, view: &Arc<View>, objects: Vec<Arc<DataObject>>) -> Vec<(Arc<DataObject>, StreamChoice)> {
         let examples = Arc::new(Examples::new(match &self.listing {
             // The objects do not have this label, though their streams get it.
-            Listing::Values(name) if views[0].may_add(name) => Listing::Streams,
+            Listing::Values(name) if view.may_add(name) => Listing::Streams,
             listing => listing.clone(),
         }));
         let [of_cut, of_whole] = [false, true].map(|all_count| -> Arc<Choose> {
-            let (views, examples) = (views.clone(), examples.clone());
-            Arc::new(move |table| examples.among(table, matching_any(table, &views), all_count))
+            let (view, examples) = (view.clone(), examples.clone());
+            Arc::new(move |table| examples.among(table, tables::streams_in_view(table, &view, &[]), all_count))
         });
         let is_whole = |min, max| self.range.covers(min, max) && !self.deleted.reaches(min, max);
         let with_choice = |object: Arc<DataObject>| {
@@ -258,34 +244,34 @@ impl<S: Survey> Asking<S> {
         Ok(())
     }
 
-    async fn add_memory(&mut self, views: &Arc<[View]>, in_memory: InMemory) -> Result<(), QueryError> {
-        let views = views.clone();
+    async fn add_memory(&mut self, view: &Arc<View>, in_memory: InMemory) -> Result<(), QueryError> {
+        let view = view.clone();
         if !self.counts {
             let steps = in_memory.steps();
             let list = move |survey: &mut S, _: &mut QueryStats| {
                 let mut streams = in_memory.rows.iter().flat_map(|rows| &rows.streams);
-                streams.try_for_each(|stream| survey.add(&Stream { view: &views[0], labels: &stream.labels, copy_of: None }, &Found::Some))
+                streams.try_for_each(|stream| survey.add(&Stream { view: &view, labels: &stream.labels, copy_of: None }, &Found::Some))
             };
             return self.compute(steps, list).await;
         }
         let mut by_disk: BTreeMap<DiskId, Vec<SelectedRows>> = BTreeMap::new();
         in_memory.rows.into_iter().for_each(|rows| by_disk.entry(rows.disk).or_default().push(rows));
         for (disk, rows) in by_disk {
-            self.count_memory(&views, disk, rows).await?;
+            self.count_memory(&view, disk, rows).await?;
         }
         Ok(())
     }
 
     /// Counts what one ingester has in memory.
-    async fn count_memory(&mut self, views: &Arc<[View]>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
-        let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
+    async fn count_memory(&mut self, view: &Arc<View>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
+        let (view, deleted, work) = (view.clone(), self.deleted.clone(), self.reader.work.clone());
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
         let sources = overlap::drop_duplicates(&self.reader, sources).await?;
         self.stats.add(&sources.stats);
         let count = move |survey: &mut S, counted: &mut QueryStats| {
             for stream in &sources.streams {
                 work.check()?;
-                let of = Stream { view: &views[0], labels: &stream.labels, copy_of: Some(disk) };
+                let of = Stream { view: &view, labels: &stream.labels, copy_of: Some(disk) };
                 let left = deleted.left_of(&stream.labels);
                 for run in &stream.runs {
                     if let Place::Memory(rows) = &run.place {
@@ -304,12 +290,12 @@ impl<S: Survey> Asking<S> {
     }
 
     /// Adds data from table indexes, falling back to object directories where an index is too coarse.
-    async fn add_indexed(&mut self, views: &Arc<[View]>, tables: &[IndexedTable]) -> Result<Option<IndexFailure>, QueryError> {
+    async fn add_indexed(&mut self, view: &Arc<View>, tables: &[IndexedTable]) -> Result<Option<IndexFailure>, QueryError> {
         let reader = self.reader.clone();
         let mut cuts: Vec<Cut> = tables.iter().map(|_| Cut::new()).collect();
         let mut held = reader.work.budget().hold_nothing();
-        for view in views.iter() {
-            let matchers = lookup::matchers(view.selector(), &[]);
+        for (at, selector) in view.selectors().iter().enumerate() {
+            let matchers = lookup::matchers(selector, &[]);
             let mut to_read = Vec::new();
             for chosen in lookup::choose(&reader, tables, matchers.as_deref(), self.range, &mut self.stats.index).await? {
                 match chosen {
@@ -330,7 +316,7 @@ impl<S: Survey> Asking<S> {
                 self.stats.index.requests += 1;
                 self.stats.index.bytes += batch.bytes;
                 let number = batch.table;
-                let cut = self.add_batch(view, &tables[number], batch).await?;
+                let cut = self.add_batch(view, at, &tables[number], batch).await?;
                 let bytes = |cut: &Cut| cut.values().flatten().map(|(_, labels)| tables::label_bytes(labels)).sum::<u64>();
                 held.grow(bytes(&cut))?;
                 cut.into_iter().for_each(|(object, streams)| cuts[number].entry(object).or_default().extend(streams));
@@ -345,7 +331,7 @@ impl<S: Survey> Asking<S> {
                 objects.extend(table.objects[object].clone().map(|object| (object, StreamChoice::Known(streams))));
             }
         }
-        self.add_objects(views, objects).await?;
+        self.add_objects(view, objects).await?;
         Ok(None)
     }
 
@@ -377,8 +363,8 @@ impl<S: Survey> Asking<S> {
         }
     }
 
-    /// Adds the streams for which the index is precise enough and returns the rest.
-    async fn add_batch(&mut self, view: &View, table: &IndexedTable, batch: IndexBatch) -> Result<Cut, QueryError> {
+    /// Adds the streams for which the index is precise enough and returns the rest. They match the view's selector number `at`.
+    async fn add_batch(&mut self, view: &Arc<View>, at: usize, table: &IndexedTable, batch: IndexBatch) -> Result<Cut, QueryError> {
         let (view, deleted) = (view.clone(), self.deleted.clone());
         let (is_asked, unreadable): (Vec<bool>, _) = (table.objects.iter().map(Option::is_some).collect(), table.unreadable());
         let disks: Vec<Option<DiskId>> = table.objects.iter().map(|object| object.as_ref()?.name.disk()).collect();
@@ -387,6 +373,10 @@ impl<S: Survey> Asking<S> {
         let add = move |survey: &mut S, counted: &mut QueryStats| {
             let mut cut = of_job.lock();
             for IndexedStream { labels, references } in &batch.streams {
+                // A stream counts for the first selector that it matches.
+                if survey.counts() && view.selectors()[..at].iter().any(|earlier| earlier.matches(labels)) {
+                    continue;
+                }
                 let of = Stream { view: &view, labels, copy_of: None };
                 let left = deleted.left_of(labels);
                 let in_range = |one: &&Reference| is_asked[one.object as usize] && left.overlaps(one.min_time, one.max_time);
@@ -417,14 +407,14 @@ impl<S: Survey> Asking<S> {
     }
 
     /// Adds data from the objects' directories.
-    async fn add_objects(&mut self, views: &Arc<[View]>, objects: Vec<(Arc<DataObject>, StreamChoice)>) -> Result<(), QueryError> {
+    async fn add_objects(&mut self, view: &Arc<View>, objects: Vec<(Arc<DataObject>, StreamChoice)>) -> Result<(), QueryError> {
         let reader = self.reader.clone();
         self.stats.footers += objects.len() as u64;
         let range = self.range;
         let mut opened = pin!(tables::open(&reader, objects, |_| range, None));
         while let Some(one) = opened.next().await {
             match one? {
-                Opened::Matched(matched) => self.add_runs(views, matched).await?,
+                Opened::Matched(matched) => self.add_runs(view, matched).await?,
                 Opened::NothingWanted => {}
                 Opened::Unreadable(warning) => self.warnings.push(warning),
             }
@@ -433,9 +423,9 @@ impl<S: Survey> Asking<S> {
     }
 
     /// Adds the matched streams' runs from an object's directory.
-    async fn add_runs(&mut self, views: &Arc<[View]>, matched: Matched) -> Result<(), QueryError> {
+    async fn add_runs(&mut self, view: &Arc<View>, matched: Matched) -> Result<(), QueryError> {
         let steps = if self.counts { usize::MAX } else { matched.steps() };
-        let (views, deleted, work) = (views.clone(), self.deleted.clone(), self.reader.work.clone());
+        let (view, deleted, work) = (view.clone(), self.deleted.clone(), self.reader.work.clone());
         let add = move |survey: &mut S, counted: &mut QueryStats| {
             let mut pieces = Vec::new();
             for (at, (stream, labels)) in matched.streams.iter().enumerate() {
@@ -444,7 +434,7 @@ impl<S: Survey> Asking<S> {
                 }
                 let left = deleted.left_of(labels);
                 let mut runs = matched.open.footer.runs_of(*stream).map(|(_, run)| run);
-                let of = Stream { view: &views[0], labels, copy_of: matched.open.object.name.disk() };
+                let of = Stream { view: &view, labels, copy_of: matched.open.object.name.disk() };
                 if !survey.counts() {
                     if runs.any(|run| left.overlaps(run.min_time, run.max_time)) {
                         survey.add(&of, &Found::Some)?;
@@ -461,17 +451,6 @@ impl<S: Survey> Asking<S> {
             Ok(())
         };
         self.compute(steps, add).await
-    }
-}
-
-/// The streams that match the selector of any view, ascending.
-fn matching_any(table: &StreamTable, views: &[View]) -> Vec<u32> {
-    match views {
-        [view] => tables::matching_streams(table, view.selector(), &[]),
-        views => {
-            let found = views.iter().flat_map(|view| tables::matching_streams(table, view.selector(), &[]));
-            found.collect::<BTreeSet<u32>>().into_iter().collect()
-        }
     }
 }
 

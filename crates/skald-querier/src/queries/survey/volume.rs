@@ -68,7 +68,7 @@ impl Querier {
             })
             .await?;
         answer.stats.exec_time = self.monotonic() - started;
-        caller.work().record().answered(&answer.stats, answer.warnings.len());
+        answer.record_for(caller);
         Ok(answer)
     }
 

@@ -164,6 +164,15 @@ impl Outbox {
         self.filled.notify_one();
     }
 
+    /// Adds a warning to the next message, unless it has that already.
+    pub(crate) fn warn(&self, warning: &str) {
+        let warnings = &mut self.state.lock().warnings;
+        if !warnings.iter().any(|other| other == warning) {
+            warnings.push(warning.to_owned());
+            self.filled.notify_one();
+        }
+    }
+
     /// Closes the outbox. [`Outbox::next`] returns `None` once it is drained.
     pub(crate) fn close(&self) {
         self.state.lock().closed = true;

@@ -2,6 +2,7 @@
 
 use super::entry::{Form, Renderer};
 use super::history::{History, ids};
+use super::live::{self, Arrived, Live};
 use super::merge::Merger;
 use super::outbox::Outbox;
 use crate::queries::querier::Querier;
@@ -15,7 +16,7 @@ use skald_logql::ast::Expr;
 use skald_logql::plan::{Params as PlanParams, Plan, plan};
 use skald_model::seam::{Clock, CpuPool, run_on_pool};
 use skald_model::{TenantId, Timestamp};
-use skald_rpc::{MissedEntries, TailBatch, TailStream};
+use skald_rpc::MissedEntries;
 use skald_runtime::chain;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -50,9 +51,8 @@ impl Querier {
     pub(crate) async fn tail(&self, caller: &Caller, request: &TailRequest, outbox: &Outbox) -> Result<Infallible, QueryError> {
         let renderer = Arc::new(Renderer { plan: Arc::new(self.tail_plan(caller, request).await?), form: request.form });
         let tenant = only_tenant(caller)?.clone();
-        let selector = renderer.plan.selector().to_string();
         // Subscribe before reading the history so that there is no gap. The merger drops the overlap.
-        let live = self.ingester().tail(&tenant, skald_rpc::TailRequest::new(selector)).await.map_err(QueryError::Follow)?;
+        let live = live::follow(self.ingester(), caller, renderer.plan.selector()).await?;
         let of_state = renderer.clone();
         let read = self.read_log(caller, renderer.plan.clone(), move || History::new(of_state.clone()));
         let (history, warnings, stats) = self.in_turn(caller, read).await?;
@@ -99,7 +99,7 @@ impl Querier {
 
 /// Forwards acknowledged entries from the ingesters to an outbox.
 struct Pump {
-    live: TailStream,
+    live: Live,
     merger: Merger,
     renderer: Arc<Renderer>,
     pool: Arc<dyn CpuPool>,
@@ -122,8 +122,8 @@ impl Pump {
                 }
             };
             tokio::select! {
-                batch = self.live.next() => match batch {
-                    Some(Ok(batch)) => self.take(batch, outbox).await?,
+                arrived = self.live.next() => match arrived {
+                    Some(Ok(arrived)) => self.take(arrived, outbox).await?,
                     Some(Err(error)) => {
                         warn!(error = chain(&error), "the entries of a live tail cannot be followed any longer");
                         return Err(QueryError::IngestersGone);
@@ -137,7 +137,7 @@ impl Pump {
         }
     }
 
-    async fn take(&mut self, batch: TailBatch, outbox: &Outbox) -> Result<(), QueryError> {
+    async fn take(&mut self, Arrived { batch, may_lack_more }: Arrived, outbox: &Outbox) -> Result<(), QueryError> {
         let (now, renderer) = (self.clock.monotonic(), self.renderer.clone());
         let in_force = self.apply_new_deletes(outbox).await?;
         for (min, max) in batch.rows.iter().filter_map(|stream| stream.rows.time_span()) {
@@ -148,6 +148,9 @@ impl Pump {
             run_on_pool(self.pool.as_ref(), move || renderer.render(&batch.rows, &deletions)).await.map_err(|_| QueryError::Stopped)?;
         entries.into_iter().for_each(|entry| self.merger.offer(entry, now));
         outbox.note_missed(batch.missed);
+        if may_lack_more {
+            outbox.warn("more entries may have been dropped than are named");
+        }
         Ok(())
     }
 
@@ -200,6 +203,10 @@ mod tests {
         fake.push(&tenant(), batch).now_or_never().expect("at once").expect("it is taken");
     }
 
+    fn follow(fake: &FakeIngester, renderer: &Renderer) -> Live {
+        block_on(live::follow(fake, &crate::testing::caller(&["t"]), renderer.plan.selector())).expect("it agrees")
+    }
+
     /// Times of the entries that wait to be sent.
     fn sent(outbox: &Outbox) -> Vec<i64> {
         let messages = std::iter::from_fn(|| outbox.next().now_or_never().flatten());
@@ -213,8 +220,7 @@ mod tests {
         for (query, is_reported) in [("{app=\"a\"}", false), ("{app=\"a\"} |= \"line 2\"", true)] {
             let (fake, clock, outbox) = (FakeIngester::default(), SimClock::new(Timestamp(0)), Outbox::new(Counter::default()));
             let renderer = Arc::new(renderer("{app=\"a\"}", Form::Merged));
-            let request = skald_rpc::TailRequest::new(renderer.plan.selector().to_string());
-            let live = fake.tail(&tenant(), request).now_or_never().expect("at once").expect("it agrees");
+            let live = follow(&fake, &renderer);
             let (merger, pool, deletes) = (Merger::new(WINDOW, std::iter::empty()), Arc::new(InlinePool), crate::testing::no_deletes());
             let pump =
                 Pump { live, merger, renderer, pool, clock: clock.clone(), deletes: deletes.clone(), last_delete: 0, tenant: tenant() };
@@ -234,12 +240,7 @@ mod tests {
     fn three_ingesters_out_of_step_make_one_sequence() {
         let (fakes, clock) = ([(); 3].map(|()| Arc::new(FakeIngester::default())), SimClock::new(Timestamp(0)));
         let renderer = Arc::new(renderer("{app=\"a\"} |= \"line\" != \"line 4\"", Form::Merged));
-        let selector = renderer.plan.selector().to_string();
-        let follow = |fake: &Arc<FakeIngester>| {
-            let request = skald_rpc::TailRequest::new(selector.clone());
-            fake.tail(&tenant(), request).now_or_never().expect("at once").expect("it agrees")
-        };
-        let live = futures::stream::select_all(fakes.iter().map(follow)).boxed();
+        let live = futures::stream::select_all(fakes.iter().map(|fake| follow(fake, &renderer))).boxed();
         let outbox = Outbox::new(Counter::default());
         let merger = Merger::new(WINDOW, std::iter::empty());
         let (pool, deletes) = (Arc::new(InlinePool), crate::testing::no_deletes());
