@@ -9,8 +9,8 @@ use skald_model::DiskId;
 use skald_model::seam::Disk;
 use skald_runtime::{CrossbeamPool, Metrics, OsRandom, StdDisk, SystemClock, TokioSpawner, chain};
 use skald_store::bucket::{Bucket, Environment};
-use skald_store::owner::{Owner, Waiting};
-use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Publisher, TableFile, TableId};
+use skald_store::owner::{self, Owner, Waiting};
+use skald_store::{CacheSizes, Catalog, LocalStore, ObjectStore, Publisher, TableFile, TableId, probe};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -48,7 +48,10 @@ impl Store {
         let bucket = Bucket::open(url, config, &Environment::of_process(), &seams).await?;
         let store = metrics.register(|registry| bucket.with_retries(registry));
         // A store that cannot be reached ends the command here. Taking it would wait without end.
-        store.folders("").await?;
+        // Earlier runs leave the records of their ownership behind.
+        if store.folders("").await?.iter().all(|folder| [owner::FOLDER, probe::FOLDER].contains(&&*format!("{folder}/"))) {
+            say(&format!("nothing is stored under {url}: check --storage or storage.url for a typo"));
+        }
         let wait = |waiting: &Waiting| say(&waiting.to_string());
         // Not as `disk_id`: a backup has the id of the running server's disk, and would take the bucket from it at once.
         let owner = Owner::take(bucket.direct(), DiskId(seams.random.next_id()), "skald fsck", &seams, wait).await?;

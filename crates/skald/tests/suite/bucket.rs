@@ -1,10 +1,13 @@
-//! Tests the environment settings for reaching a bucket. The metadata service, proxy and bucket are local fakes.
+//! Tests the settings for reaching a bucket. The metadata service, proxy and bucket are on loopback.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![allow(clippy::disallowed_methods, reason = "these are real processes and sockets")]
 
+use skald_testkit::S3Server;
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
+use std::os::unix::ffi::OsStrExt;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -157,4 +160,36 @@ fn bodies_have_no_checksum_for_a_server_that_is_said_to_know_none() {
     assert!(put(&[]).contains("x-amz-checksum-crc32"));
     let without = put(&[("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required")]);
     assert!(!without.contains("x-amz-checksum"), "{without}");
+}
+
+/// The exit code and all output of `skald fsck`, which asks no metadata service.
+fn fsck(url: &str, environment: &[(&str, &[u8])]) -> (Option<i32>, String) {
+    let (dir, mut command) = (tempfile::tempdir().unwrap(), Command::new(env!("CARGO_BIN_EXE_skald")));
+    command.args(["fsck", "--storage", url]).current_dir(&dir).env_clear().env("SKALD_STORAGE__METADATA_SERVICE", "false");
+    command.env("AWS_ACCESS_KEY_ID", S3Server::ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", S3Server::SECRET_KEY);
+    let output = command.envs(environment.iter().map(|(name, value)| (name, OsStr::from_bytes(value)))).output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[test]
+fn a_variable_that_is_not_utf8_is_ignored_or_named() {
+    let bucket = format!("http://{}", serve(|_| ("403 Forbidden", String::new())));
+    let endpoints = ["AWS_ENDPOINT_URL", "STORAGE_EMULATOR_HOST", "SKALD_STORAGE__AZURE__ENDPOINT"].map(|name| (name, bucket.as_bytes()));
+    let others: [(&str, &[u8]); 3] = [("AZURE_STORAGE_ACCOUNT", b"logs"), ("AZURE_STORAGE_KEY", b"a2V5"), ("ODD", b"S3CRET\xff")];
+    for (url, want) in [("s3://logs/x", "access denied"), ("az://logs/x", "access denied"), ("gs://logs/x", "\"ODD\" is not UTF-8")] {
+        let (code, text) = fsck(url, &[endpoints, others].concat());
+        assert!(code == Some(1) && text.contains(want) && !text.contains("S3CRET"), "{url}: {text}");
+    }
+}
+
+#[test]
+fn fsck_says_each_time_that_nothing_is_stored_under_a_prefix() {
+    let server = S3Server::start();
+    server.create_bucket("logs");
+    for _ in 0..2 {
+        let (code, text) = fsck("s3://logs/typo", &[("AWS_ENDPOINT_URL", server.endpoint().as_bytes())]);
+        assert!(code == Some(0) && text.starts_with("nothing is stored under s3://logs/typo"), "{text}");
+    }
+    let (_, text) = fsck("s3://logs", &[("AWS_ENDPOINT_URL", server.endpoint().as_bytes())]);
+    assert!(text.contains("checked ") && !text.contains("nothing is stored"), "{text}");
 }
