@@ -3,7 +3,7 @@
 use super::args::ConnectionArgs;
 use super::console::Console;
 use super::error::CliError;
-use super::settings;
+use super::{hints, settings};
 use flate2::read::MultiGzDecoder;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, LOCATION, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
@@ -96,6 +96,11 @@ impl ClientError {
             Self::Unsendable(_) => 2,
             Self::Transport { .. } => 4,
         }
+    }
+
+    /// Whether the server refused the credential, or what was asked with it. Another attempt would fare the same.
+    pub fn is_denial(&self) -> bool {
+        matches!(self, Self::Refused { status: 401 | 403, .. })
     }
 
     /// The delay from the `Retry-After` header.
@@ -195,7 +200,7 @@ impl Client {
                 Ok(Answered { body, .. }) => return serde_json::from_slice(&body).map_err(ClientError::Answer),
                 Err(error) => error,
             };
-            if matches!(error, ClientError::Unsendable(_)) {
+            if matches!(error, ClientError::Unsendable(_)) || error.is_denial() {
                 return Err(error);
             }
             let Some(wait) = self.retry.wait(attempt, 0, Duration::ZERO, error.retry_after()) else { return Err(error) };
@@ -266,7 +271,11 @@ impl Client {
         }
         let lost = |error: Failure| {
             let why = causes(&*error).last().map(ToString::to_string).unwrap_or_default();
-            ClientError::Transport { base: self.base.clone(), why }
+            let hint = match error.downcast_ref::<reqwest::Error>() {
+                Some(error) if error.is_request() && !error.is_connect() => hints::for_no_http(self.base.starts_with("https:")),
+                _ => hints::for_no_connection(&why),
+            };
+            ClientError::Transport { base: self.base.clone(), why: why + hint }
         };
         let mut headers = self.headers.clone();
         headers.extend(more);

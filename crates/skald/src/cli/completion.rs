@@ -33,6 +33,7 @@ mod tests {
     fn each_shell_has_a_script_for_the_name_of_the_program() {
         for (shell, begin) in [("bash", "_logcli()"), ("zsh", "#compdef logcli"), ("fish", "complete -c logcli")] {
             let script = ask(&["/usr/bin/logcli", &format!("--completion-script-{shell}")]).expect(shell);
+            assert!(script.contains("whoami") && script.contains("expires"), "{shell}");
             assert!(script.contains(begin) && script.contains("detected-fields") && script.contains("part-path-prefix"), "{shell}");
         }
         assert_eq!(ask(&["skald", "--completion-script-tcsh"]), None);

@@ -111,6 +111,11 @@ impl Console {
         let _ = text.trim_end().split('\n').try_for_each(|line| writeln!(stderr, "{stamp} {line}"));
     }
 
+    /// Writes our own text to standard error without timestamps, so that it can be copied. Write errors are ignored.
+    pub fn notice_to_copy(&mut self, text: &str) {
+        let _ = self.stderr.lock().write_all(text.as_bytes());
+    }
+
     /// Passes on what the server says is missing from an answer.
     pub fn server_warning(&mut self, warning: &str) {
         self.notice(&format!("warning of the server: {warning}"));

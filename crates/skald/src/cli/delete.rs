@@ -24,6 +24,7 @@ struct Request {
     status: String,
     #[serde(default)]
     held_by: Vec<String>,
+    author: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -114,10 +115,11 @@ fn list(client: &Client, cli: &Cli, console: &mut Console) -> Result<(), CliErro
 }
 
 fn details(request: &Request, zone: &TimeZone) -> String {
-    let Request { start_time, end_time, query, status, held_by, .. } = request;
+    let Request { start_time, end_time, query, status, held_by, author, .. } = request;
     let (start, end) = (shown(*start_time, zone), shown(*end_time, zone));
     let held = if held_by.is_empty() { String::new() } else { format!("Legal Holds: {}\n", held_by.join(", ")) };
-    format!("Query: {query}\nStart Time: {start}\nEnd Time: {end}\nStatus: {status}\n{held}")
+    let author = author.as_ref().map(|author| format!("Author: {author}\n")).unwrap_or_default();
+    format!("Query: {query}\nStart Time: {start}\nEnd Time: {end}\nStatus: {status}\n{author}{held}")
 }
 
 fn receipt(client: &Client, id: &str, cli: &Cli, console: &mut Console) -> Result<(), CliError> {

@@ -32,6 +32,12 @@ pub enum CliError {
     /// The tenant may not delete.
     #[error("{0}\nTo allow deletes, set `deletion_mode: filter-and-delete` in the server's `limits_config` or in the tenant's overrides.")]
     DeletesDisabled(#[source] ClientError),
+    /// `/whoami` was not found.
+    #[error("the server has no /whoami: it is a release of Skald from before access control, or not Skald")]
+    NoWhoami,
+    /// The operating system has no random numbers to give.
+    #[error("get random numbers: {0}")]
+    Random(#[source] io::Error),
     /// Rules are invalid or cannot be parsed.
     #[error("{0}")]
     Rules(String),
@@ -95,9 +101,10 @@ impl CliError {
             Self::Usage(_) | Self::Time { .. } | Self::File { .. } | Self::LocalQuery { .. } => 2,
             Self::Request(error) | Self::DeletesDisabled(error) | Self::Query { source: error, .. } => error.exit_code(),
             Self::Tail(error) => error.exit_code(),
-            Self::GaveUp(_) => 3,
+            Self::GaveUp(_) | Self::NoWhoami => 3,
             Self::Rules(_)
             | Self::Network(_)
+            | Self::Random(_)
             | Self::Store(_)
             | Self::BatchTooSmall { .. }
             | Self::Part { .. }

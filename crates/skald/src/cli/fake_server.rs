@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
-use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned, crypto::ring, server::WebPkiClientVerifier};
 
 /// A recorded request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,6 +89,22 @@ impl FakeServer {
     pub fn seen(&self) -> Vec<Seen> {
         self.seen.lock().expect("no test panics with the lock").clone()
     }
+}
+
+/// The path of a test certificate or key.
+pub fn tls_file(name: &str) -> String {
+    format!("{}/../skald-agent/src/sources/tls/{name}", env!("CARGO_MANIFEST_DIR"))
+}
+
+/// TLS with a certificate of `ca.crt`.
+pub fn server_tls(demands_certificate: bool) -> Arc<ServerConfig> {
+    let certificate = |name: &str| CertificateDer::from_pem_file(tls_file(name)).unwrap();
+    let (provider, mut roots) = (Arc::new(ring::default_provider()), RootCertStore::empty());
+    roots.add(certificate("ca.crt")).unwrap();
+    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
+    let tls = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+    let tls = if demands_certificate { tls.with_client_cert_verifier(clients) } else { tls.with_no_client_auth() };
+    tls.with_single_cert(vec![certificate("server.crt")], PrivateKeyDer::from_pem_file(tls_file("server.key")).unwrap()).unwrap().into()
 }
 
 trait Stream: Read + Write {}

@@ -43,6 +43,7 @@ struct Hold {
     start_time: f64,
     end_time: Option<f64>,
     reason: String,
+    author: Option<String>,
 }
 
 /// Runs the subcommand.
@@ -69,9 +70,10 @@ pub fn run(client: &Client, command: &HoldCommand, cli: &Cli, console: &mut Cons
                 return console.data(&format!("{found:#}\n"));
             }
             let holds: Vec<Hold> = answer::read(found)?;
-            holds.iter().try_for_each(|Hold { hold_id, start_time, end_time, reason }| {
+            holds.iter().try_for_each(|Hold { hold_id, start_time, end_time, reason, author }| {
                 let end = end_time.map_or_else(|| "no end".to_owned(), |end| shown(end, &zone));
-                console.data(&format!("{hold_id}  {}  {end:25}  {reason}\n", shown(*start_time, &zone)))
+                let author = author.as_ref().map(|author| format!("  (by {author})")).unwrap_or_default();
+                console.data(&format!("{hold_id}  {}  {end:25}  {reason}{author}\n", shown(*start_time, &zone)))
             })
         }
         HoldCommand::Release { hold_id } => {

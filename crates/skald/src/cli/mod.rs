@@ -17,6 +17,7 @@ mod explain;
 mod fields;
 mod format;
 mod highlight;
+mod hints;
 mod hold;
 mod lines;
 mod local;
@@ -36,8 +37,10 @@ mod status;
 mod stored;
 mod tail;
 mod time;
+mod token;
 mod verify;
 mod volume;
+mod whoami;
 
 #[cfg(test)]
 mod fake_server;
@@ -58,6 +61,9 @@ pub fn run(cli: &Cli, ask: &ClientCommand, console: &mut Console) -> u8 {
         Err(CliError::Output(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
         Err(error) => {
             console.notice(&error.to_string());
+            if let Some(hint) = hints::for_denial(&error) {
+                console.notice(hint);
+            }
             error.exit_code()
         }
     }
@@ -67,6 +73,7 @@ fn execute(cli: &Cli, ask: &ClientCommand, console: &mut Console) -> Result<u8, 
     match ask {
         ClientCommand::Rules { command: args::RulesCommand::Check { files } } => return rules::check(files, console).map(|_| 0),
         ClientCommand::Rules { command: args::RulesCommand::Test { files } } => return rules::test(files, console).map(|()| 0),
+        ClientCommand::Token { command } => return token::run(command, cli, console).map(|()| 0),
         _ => {}
     }
     if cli.output.stdin {
@@ -90,6 +97,8 @@ fn execute(cli: &Cli, ask: &ClientCommand, console: &mut Console) -> Result<u8, 
         ClientCommand::Retention(args) => return retention::run(args, console),
         ClientCommand::Verify(args) => return verify::run(args, &cli.connection.org_id, console),
         ClientCommand::Status => return status::run(&client, cli, console),
+        ClientCommand::Whoami => whoami::run(&client, cli, console)?,
+        ClientCommand::Token { command } => token::run(command, cli, console)?,
         ClientCommand::Fmt => format::run(console)?,
     }
     Ok(0)

@@ -45,24 +45,40 @@ struct Metrics(Vec<(String, u64)>);
 /// Prints the status of the process. Returns 0 if nothing needs attention, else 1.
 ///
 /// # Errors
-/// See [`CliError`].
+/// See [`CliError`]. A caller without the scope `monitor` gets the readiness first.
 pub fn run(client: &Client, cli: &Cli, console: &mut Console) -> Result<u8, CliError> {
     let mut rows = vec![readiness(client)?];
+    if let Err(error) = add_monitored(client, &mut rows) {
+        if error.is_denial() {
+            let text = "the ring and the metrics need the scope monitor".to_owned();
+            rows.push(Row { name: "not shown", text, value: json!({"scope": "monitor"}), is_well: false });
+            print(&rows, cli, console)?;
+        }
+        return Err(error.into());
+    }
+    print(&rows, cli, console)?;
+    Ok(u8::from(!rows.iter().all(|row| row.is_well)))
+}
+
+fn add_monitored(client: &Client, rows: &mut Vec<Row>) -> Result<(), ClientError> {
     rows.extend(ring(client)?);
     let metrics = Metrics::parse(&client.text("/metrics", "text/plain")?);
-    rows.extend([log, memory, disk, store, uploads, merging, rules, overrides, queries].iter().filter_map(|row| row(&metrics)));
-    let is_well = rows.iter().all(|row| row.is_well);
+    rows.extend([log, memory, disk, store, uploads, merging, rules, overrides, access, queries].iter().filter_map(|row| row(&metrics)));
+    Ok(())
+}
+
+fn print(rows: &[Row], cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     if cli.output.output == OutputMode::Jsonl {
         let mut all: Map<String, Value> = rows.iter().map(|row| (row.name.replace(' ', "_"), row.value.clone())).collect();
         let attention: Vec<String> = rows.iter().filter(|row| !row.is_well).map(|row| row.name.replace(' ', "_")).collect();
         all.insert("needs_attention".to_owned(), json!(attention));
         console.data(&format!("{}\n", Value::Object(all)))?;
     } else {
-        for Row { name, text, is_well, .. } in &rows {
+        for Row { name, text, is_well, .. } in rows {
             console.data(&format!("{} {name:<13} {text}\n", if *is_well { ' ' } else { '!' }))?;
         }
     }
-    Ok(u8::from(!is_well))
+    console.flush()
 }
 
 fn readiness(client: &Client) -> Result<Row, ClientError> {
@@ -163,6 +179,13 @@ fn overrides(metrics: &Metrics) -> Option<Row> {
     (metrics.get("skald_runtime_config_last_reload_successful")? == 0).then_some(row)
 }
 
+/// `None` unless a file of `access` is wrong.
+fn access(metrics: &Metrics) -> Option<Row> {
+    let text = "a file cannot be read, the last one stays in force".to_owned();
+    let row = Row { name: "access", text, value: json!({"is_read": false}), is_well: false };
+    (metrics.get("skald_access_last_reload_successful")? == 0).then_some(row)
+}
+
 /// `None` unless the process uploads to a bucket.
 fn uploads(metrics: &Metrics) -> Option<Row> {
     let objects = metrics.get("skald_store_upload_queue_objects")?;
@@ -254,15 +277,28 @@ skald_store_s3_requests_total{operation="PutObject",outcome="denied"} 2
 skald_ruler_groups 3
 skald_ruler_broken_files 1
 skald_runtime_config_last_reload_successful 0
+skald_access_last_reload_successful 0
 "#;
         let server = FakeServer::start(|request: &Seen, _| Reply::new(if request.path == "/ring" { 404 } else { 200 }, TROUBLE));
         let want = "  state         ready
 ! store         does not answer; 7 requests since the start, 2 refused
 ! rules         3 groups, 1 files are wrong
 ! overrides     cannot be read, the last ones stay in force
+! access        a file cannot be read, the last one stays in force
 ";
         let ran = run(&server.address, &["status"], b"");
         assert_eq!((ran.code, ran.out.as_str()), (1, want));
+    }
+
+    #[test]
+    fn a_caller_without_the_scope_sees_the_state_and_what_the_rest_needs() {
+        for status in [401, 403] {
+            let server = FakeServer::start(move |request: &Seen, _| Reply::new(if request.path == "/ready" { 200 } else { status }, "why"));
+            let ran = run(&server.address, &["status"], b"");
+            let want = "  state         ready\n! not shown     the ring and the metrics need the scope monitor\n";
+            assert_eq!((ran.code, ran.out.as_str()), (3, want));
+            assert!(ran.err.starts_with(&format!("the server answered {status}: why\n")), "{}", ran.err);
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Runs whole commands against a fake server.
 
+mod access;
 mod changes;
 mod local;
 mod lookups;
@@ -9,7 +10,7 @@ mod requests;
 mod terminal;
 
 use super::console::{CliClock, Console};
-use super::fake_server::{FakeServer, Reply, Seen};
+use super::fake_server::{FakeServer, Reply, Seen, server_tls, tls_file};
 use skald_model::Timestamp;
 use std::io::Write;
 use std::path::Path;
@@ -87,7 +88,8 @@ fn run_before(is_terminal: bool, address: &str, args: &[&str], stdin: &'static [
     let cli = super::args::parse(all).expect("valid arguments");
     let super::args::Command::Ask(ask) = &cli.command else { panic!("a command of the client") };
     let code = super::run(&cli, ask, &mut console);
-    let err = stderr.text().lines().map(|line| format!("{}\n", &line[20..])).collect();
+    let err =
+        stderr.text().lines().map(|line| format!("{}\n", line.get(20..).filter(|_| line.starts_with("2026/")).unwrap_or(line))).collect();
     let slept = clock.0.lock().expect("one thread").iter().map(Duration::as_secs_f64).collect();
     Ran { code, out: stdout.text(), err, slept }
 }

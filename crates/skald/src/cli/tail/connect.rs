@@ -50,7 +50,7 @@ impl Connector {
         let uri: Uri = url.parse().map_err(|error: http::uri::InvalidUri| TailError::Refused(ClientError::Unsendable(error.into())))?;
         let host = uri.authority().map(|authority| authority.to_string()).unwrap_or_default();
         let secure = uri.scheme_str() == Some("wss");
-        let handshake = |source| TailError::Handshake { host: host.clone(), source };
+        let handshake = |source| TailError::Handshake { host: host.clone(), is_tls: secure, source };
         let mut request = uri.clone().into_client_request().map_err(handshake)?;
         request.headers_mut().extend(self.headers.clone());
         let connection = self.open(&uri, secure).await.map_err(|source| TailError::Unreachable { host: host.clone(), source })?;

@@ -9,6 +9,7 @@ use super::client::{Client, ClientError};
 use super::console::Console;
 use super::entries::EntryPrinter;
 use super::error::CliError;
+use super::hints;
 use super::query::epoch_nanos;
 use super::time;
 use connect::{Connector, Socket};
@@ -42,6 +43,8 @@ const GOODBYE_WAIT: Duration = Duration::from_secs(1);
 const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of label sets listed for dropped entries.
 const DROPPED_NAMED_MAX: usize = 3;
+/// The close code for a policy violation.
+const REVOKED: u16 = 1008;
 
 pub struct Follow<'a> {
     pub query: &'a str,
@@ -58,7 +61,7 @@ pub struct Follow<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
     /// The server could not be reached.
-    #[error("no answer from {host}: {source}")]
+    #[error("no answer from {host}: {source}{}", hints::for_no_connection(&source.to_string()))]
     Unreachable {
         /// The server's host and port.
         host: String,
@@ -68,10 +71,11 @@ pub enum TailError {
     #[error(transparent)]
     Refused(ClientError),
     /// The websocket handshake failed.
-    #[error("the websocket of {host}: {source}")]
+    #[error("the websocket of {host}: {source}{}", hints::for_no_http(*is_tls))]
     Handshake {
         /// The server's host and port.
         host: String,
+        is_tls: bool,
         source: tungstenite::Error,
     },
     /// The server closed the websocket.
@@ -93,15 +97,21 @@ impl TailError {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Refused(error) => error.exit_code(),
-            Self::Closed { at_once: true, .. } => 3,
+            Self::Closed { at_once: true, .. } | Self::Closed { code: REVOKED, .. } => 3,
             Self::Closed { at_once: false, .. } => 1,
             Self::Unreachable { .. } | Self::Handshake { .. } | Self::Lost(_) => 4,
         }
     }
 
+    /// Whether the server refused the credential or the grant, or ended the tail since one of them has ended.
+    pub fn is_denial(&self) -> bool {
+        matches!(self, Self::Closed { code: REVOKED, .. }) || matches!(self, Self::Refused(error) if error.is_denial())
+    }
+
     /// Whether reconnecting may help. `again` means that an earlier connection worked, so the server is known to accept the query.
     fn may_pass(&self, again: bool) -> bool {
         match self {
+            _ if self.is_denial() => false,
             Self::Lost(_) => true,
             Self::Unreachable { .. } | Self::Refused(_) | Self::Handshake { .. } => again,
             Self::Closed { at_once, .. } => again && *at_once,
@@ -352,6 +362,12 @@ mod tests {
         check(frame(CloseCode::Error), true, false, Err((3, false)));
         check(frame(CloseCode::Error), true, true, Err((3, true)));
         check(frame(CloseCode::Error), false, true, Err((1, false)));
+        check(frame(CloseCode::Policy), true, true, Err((3, false)));
+        check(frame(CloseCode::Policy), false, false, Err((3, false)));
+        for (status, may_pass) in [(401, false), (403, false), (503, true)] {
+            let refused = TailError::Refused(ClientError::Refused { status, body: String::new(), retry_after: None });
+            assert_eq!(refused.may_pass(true), may_pass, "{status}");
+        }
     }
 
     #[test]

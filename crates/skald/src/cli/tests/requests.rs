@@ -1,8 +1,6 @@
 //! Headers, retries and failures, which all commands share.
 
 use super::*;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
-use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto::ring, server::WebPkiClientVerifier};
 
 #[test]
 fn a_server_that_is_not_there_is_a_transport_failure() {
@@ -24,21 +22,13 @@ fn a_server_that_does_not_speak_tls_is_a_transport_failure() {
 
 #[test]
 fn requests_and_tails_check_the_server_and_show_their_certificate() {
-    let file = |name: &str| format!("{}/../skald-agent/src/sources/tls/{name}", env!("CARGO_MANIFEST_DIR"));
-    let certificate = |name: &str| CertificateDer::from_pem_file(file(name)).unwrap();
-    let (provider, mut roots) = (Arc::new(ring::default_provider()), RootCertStore::empty());
-    roots.add(certificate("ca.crt")).unwrap();
-    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
-    let tls =
-        ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap().with_client_cert_verifier(clients);
-    let tls = tls.with_single_cert(vec![certificate("server.crt")], PrivateKeyDer::from_pem_file(file("server.key")).unwrap()).unwrap();
-    let server = FakeServer::start_with(Some(tls.into()), |_, _| Reply::new(418, ""));
-    let flag = |flag: &str, name: &str| format!("--{flag}={}", file(name));
+    let server = FakeServer::start_with(Some(server_tls(true)), |_, _| Reply::new(418, ""));
+    let flag = |flag: &str, name: &str| format!("--{flag}={}", tls_file(name));
     let (ca, cert, key) = (flag("ca-cert", "ca.crt"), flag("cert", "client.crt"), flag("key", "client.key"));
     for (flags, code, text) in [
         (&[&*ca, &*cert, &*key][..], 3, "answered 418"),
         (&["--tls-skip-verify", &*cert, &*key], 3, "answered 418"),
-        (&[&*cert, &*key], 4, "UnknownIssuer"),
+        (&[&*cert, &*key], 4, "UnknownIssuer (name the file with the server's CA in --ca-cert)"),
         (&[&*ca], 4, ""),
         (&[&*flag("ca-cert", "client.key")], 2, "client.key holds no certificate"),
         (&[&*cert, &*flag("key", "server.key")], 2, "client.crt cannot be used"),
