@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    skald_agent::app::run(std::env::args().skip(1))
+    skald_agent::app::run(std::env::args_os().skip(1))
 }

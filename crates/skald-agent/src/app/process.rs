@@ -6,6 +6,7 @@ use futures::stream::{self, Stream, StreamExt};
 use skald_model::seam::within;
 use skald_runtime::{HttpServer, Logging, Metrics, StdDisk, chain, seams};
 use std::error::Error;
+use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
 use std::pin::pin;
 use std::process::ExitCode;
@@ -23,7 +24,10 @@ const BLOCKING_THREADS_MAX: usize = 8;
 
 /// Runs the agent with the arguments after the program name. Returns 0 after a clean shutdown, 2 for an invalid command line and 1 for
 /// other failures.
-pub fn run(arguments: impl IntoIterator<Item = String>) -> ExitCode {
+pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let Ok(arguments) = arguments.into_iter().map(OsString::into_string).collect::<Result<Vec<_>, _>>() else {
+        return refuse(&io::Error::other("an argument is not UTF-8"), EXIT_USAGE);
+    };
     let flags = match Flags::parse(arguments) {
         Ok(flags) => flags,
         Err(error) => return refuse(&error, EXIT_USAGE),
@@ -208,4 +212,15 @@ fn refuse(error: &(dyn Error + 'static), code: u8) -> ExitCode {
     // A failed write to standard error cannot be reported.
     let _ = writeln!(io::stderr(), "skald-agent: {}", chain(error));
     ExitCode::from(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::ffi::OsStringExt;
+
+    #[test]
+    fn an_argument_that_is_not_utf8_is_a_usage_error() {
+        assert_eq!(run([OsString::from_vec(b"-config.file=\xff".to_vec())]), ExitCode::from(EXIT_USAGE));
+    }
 }

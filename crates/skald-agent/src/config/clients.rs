@@ -63,6 +63,12 @@ impl ClientFlags {
 
     fn apply(&self, client: &mut ClientConfig) {
         put(&mut client.url.0, &self.url);
+        if let Some(file) = &self.bearer_token_file {
+            (client.bearer_token, client.bearer_token_file) = (None, Some(file.clone()));
+        }
+        if let Some(file) = &self.ca_file {
+            (client.tls_config.ca, client.tls_config.ca_file) = (None, Some(file.clone()));
+        }
         put(&mut client.tenant_id, &self.tenant_id);
         put(&mut client.batchwait, &self.batch_wait);
         put(&mut client.batchsize, &self.batch_size);

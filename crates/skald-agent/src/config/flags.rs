@@ -47,6 +47,10 @@ pub struct Flags {
 pub struct ClientFlags {
     /// `-client.url`
     pub url: Option<String>,
+    /// `-client.bearer-token-file`
+    pub bearer_token_file: Option<String>,
+    /// `-client.ca-file`
+    pub ca_file: Option<String>,
     /// `-client.tenant-id`
     pub tenant_id: Option<String>,
     /// `-client.batch-wait`
@@ -132,6 +136,8 @@ static OWN: &[ProcessFlag] = &[
     own_switch("print-config-stderr", "print the effective configuration to standard error", |f, v| put_switch(&mut f.print_config, v)),
     own_switch("log-config-reverse-order", "log the effective configuration in reverse order", |f, v| put_switch(&mut f.log_config, v)),
     own("client.url", "push URL; overrides the `client` block, or adds a client to `clients`", |f, v| put_some(&mut f.client.url, v)),
+    own("client.bearer-token-file", "file with the token to send; read for each push", |f, v| put_path(&mut f.client.bearer_token_file, v)),
+    own("client.ca-file", "file with the CAs to trust instead of the system's", |f, v| put_path(&mut f.client.ca_file, v)),
     own("client.tenant-id", "tenant to push to", |f, v| put_some(&mut f.client.tenant_id, v)),
     own("client.batch-wait", "maximum wait before sending a batch", |f, v| put_some(&mut f.client.batch_wait, v)),
     own("client.batch-size-bytes", "maximum batch size", |f, v| put_some(&mut f.client.batch_size, v)),
@@ -372,6 +378,10 @@ where
     Ok(())
 }
 
+fn put_path(place: &mut Option<String>, value: &str) -> Result<(), String> {
+    if value.is_empty() { Err("the path is empty".to_owned()) } else { put_some(place, value) }
+}
+
 /// Parses an enum value, with the same names as in the file.
 fn put_word<T: serde::de::DeserializeOwned>(place: &mut T, value: &str) -> Result<(), String> {
     let value = T::deserialize(value.into_deserializer());
@@ -432,6 +442,7 @@ mod tests {
         check("-client.urls=x", "unknown flag -client.urls; did you mean -client.url?");
         check("--something-else", "unknown flag -something-else");
         check("-config.file", "flag -config.file needs a value");
+        check("-client.ca-file=", "flag -client.ca-file: the path is empty");
         check("-dry-run=maybe", "flag -dry-run: \"maybe\" is neither true nor false");
         check("-dry-run true", "unexpected argument \"true\"");
         check("-positions.sync-period 5", "flag -positions.sync-period: \"5\" is not a duration such as 30s or 1h30m");

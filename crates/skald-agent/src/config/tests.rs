@@ -108,6 +108,16 @@ fn the_block_client_and_its_flags_are_one_client() {
 }
 
 #[test]
+fn the_flags_for_a_token_and_a_ca_mean_what_their_keys_do() {
+    let line = "-client.url=https://a/ -client.bearer-token-file=/token -client.ca-file /ca.crt";
+    let want = taken("", "clients: [{url: 'https://a/', bearer_token_file: /token, tls_config: {ca_file: /ca.crt}}]").clients;
+    assert_eq!(load(&flags(&format!("-kubernetes {line}")), &*SimDisk::new(), &unset).expect("it is complete").config.clients, want);
+    assert_eq!(taken(line, "client: {bearer_token: old, tls_config: {ca: old}}").clients, want);
+    let refused = load_text(line, "client: {basic_auth: {username: a}}").map(|_| ()).expect_err("there are two credentials");
+    assert!(refused.to_string().contains("at most one of basic_auth"), "{refused}");
+}
+
+#[test]
 fn what_has_no_effect_is_taken_and_told() {
     #[track_caller]
     fn check(line: &str, server: &str, want: Option<&str>) {

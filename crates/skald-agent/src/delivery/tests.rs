@@ -106,6 +106,24 @@ fn a_batch_is_tried_until_it_is_taken_whatever_the_status_says_but_about_its_ent
 }
 
 #[test]
+fn a_refused_credential_is_logged_with_the_servers_reason_and_loses_nothing() {
+    // With a single subscriber, tracing lets whichever thread first reaches an event decide whether it is enabled.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
+    for status in [401, 403] {
+        let log = crate::app::buffer::Buffer::default();
+        let writer = log.clone();
+        let logging = skald_runtime::Logging::new(skald_config::LogLevel::Info, skald_config::LogFormat::Logfmt, move || writer.clone());
+        let _logging = tracing::subscriber::set_default(logging.subscriber);
+        let refusal = move || Answer { status, message: "user:agent has no grant".to_owned(), ..Answer::default() };
+        let transport = FakeTransport::new(move |nth, _| if nth < 2 { Ok(refusal()) } else { self::status(204) });
+        Bench::of("", &source_of(&["a", "b"]), &transport).settle();
+        assert_eq!(transport.lines(), [["a"], ["a"], ["a"], ["b"]]);
+        let log = log.text();
+        assert!(log.lines().any(|line| line.contains("level=error") && line.contains("user:agent has no grant")), "{log}");
+    }
+}
+
+#[test]
 fn a_configured_number_of_retries_is_honoured() {
     for (code, reason) in [(500, "ingester_error"), (401, "ingester_error"), (429, "rate_limited")] {
         let source = source_of(&["abc", "de"]);
