@@ -42,7 +42,8 @@ async fn keeps_every_promise(mut setting: Setting) {
     bucket.check_layout(store.as_ref()).await.unwrap();
     assert_eq!(store.list("").await.unwrap(), []);
     keeps_odd_names(store.as_ref()).await;
-    keeps_a_large_object(store.as_ref()).await;
+    // A new client: its checksum blocks this thread, so it would not notice that the server has closed an idle connection.
+    keeps_a_large_object(setting.store().await.as_ref()).await;
 
     setting.url = setting.url.replace("logs", "missing");
     for failure in all_calls(setting.store().await.as_ref()).await {
