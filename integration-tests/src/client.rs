@@ -51,6 +51,8 @@ impl Client {
         let request = ureq::http::Request::builder().method(method).uri(format!("{}{path}", self.base));
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         let response = match method {
+            // The client would try to unpack the missing body.
+            "HEAD" => self.agent.run(request.header("accept-encoding", "identity").body(())?),
             "POST" | "PUT" => self.agent.run(request.body(body)?),
             _ => self.agent.run(request.body(())?),
         };

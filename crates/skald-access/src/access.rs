@@ -1,5 +1,5 @@
 use crate::issuer::{Issuer, issuer_of};
-use crate::passwords::{Attempt, Passwords};
+use crate::passwords::{Attempt, ClientAddress, Passwords};
 use crate::shared_keys::SharedKeys;
 use crate::token::is_token;
 use crate::{AccessFile, Credential, Denial, Grants, Identity, MEMBER_HEADER, TokenHash};
@@ -10,7 +10,6 @@ use skald_config::{AccessConfig, Config, ConfigError, read_bytes};
 use skald_model::seam::{Clock, Disk, Seams, run_blocking};
 use skald_model::{TenantId, chain};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -136,7 +135,7 @@ impl Access {
     ///
     /// # Errors
     /// The credential is wrong, or cannot be checked now. It is never taken for none.
-    pub async fn authenticate(&self, credential: &Credential, address: Option<IpAddr>) -> Result<Arc<Identity>, Denial> {
+    pub async fn authenticate(&self, credential: &Credential, address: ClientAddress) -> Result<Arc<Identity>, Denial> {
         let current = self.current.load_full();
         let identity = match credential {
             Credential::None => Arc::clone(&self.anonymous),
@@ -150,13 +149,7 @@ impl Access {
         if identity.has_expired(self.clock().now()) { Err(Denial::Expired(Arc::clone(&identity.name))) } else { Ok(identity) }
     }
 
-    async fn with_password(
-        &self,
-        file: &AccessFile,
-        user: &str,
-        password: &[u8],
-        address: Option<IpAddr>,
-    ) -> Result<Arc<Identity>, Denial> {
+    async fn with_password(&self, file: &AccessFile, user: &str, password: &[u8], address: ClientAddress) -> Result<Arc<Identity>, Denial> {
         if std::str::from_utf8(password).is_ok_and(is_token) {
             return Err(Denial::UnknownToken);
         }

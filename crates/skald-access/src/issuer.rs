@@ -38,7 +38,7 @@ impl Issuer {
 
     /// The caller of a JWT that the current keys have verified before. It may have expired since.
     pub(crate) fn remembered(&self, hash: &TokenHash) -> Option<Arc<Identity>> {
-        self.verified.get(hash).filter(|(version, _)| *version == self.keys.current().version).map(|(_, identity)| identity)
+        self.verified.get(hash).filter(|(version, _)| *version == self.keys.version()).map(|(_, identity)| identity)
     }
 
     /// The caller of a JWT. It may have expired.

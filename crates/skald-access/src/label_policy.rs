@@ -1,12 +1,16 @@
 use crate::Streams;
 use http::HeaderMap;
 use percent_encoding::percent_decode_str;
+use skald_logql::ast::{MatchOp, Matcher};
 use skald_logql::exec::{Selector, StreamPolicy};
+use skald_logql::{parse_matchers, regex};
 use skald_model::TenantId;
 
 const HEADER: &str = "x-prom-label-policy";
 /// Most selectors in the header, and in what it leaves of a caller's own policy.
 const SELECTORS_MAX: usize = 256;
+/// Most that the header's regular expressions may cost together. They are compiled outside of any queue or budget.
+const REGEX_COST_MAX: usize = regex::COST_MAX / 5;
 
 /// Why the header cannot be honoured. Ignoring it would show more than the gateway that sent it allows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -17,6 +21,8 @@ pub enum LabelPolicyError {
     Selector(String),
     #[error("X-Prom-Label-Policy has more than {SELECTORS_MAX} selectors, alone or combined with each of the caller's")]
     TooMany,
+    #[error("the regular expressions in X-Prom-Label-Policy are too large")]
+    TooCostly,
 }
 
 /// The stream selectors that a gateway has put in `X-Prom-Label-Policy`, each for a tenant.
@@ -34,7 +40,15 @@ impl LabelPolicyHeader {
         if entries.len() > SELECTORS_MAX {
             return Err(LabelPolicyError::TooMany);
         }
-        entries.into_iter().map(parse_entry).collect::<Result<_, _>>().map(LabelPolicyHeader)
+        let mut cost_left = REGEX_COST_MAX;
+        let compile = |entry: &str| {
+            let (tenant, matchers) = parse_entry(entry)?;
+            for matcher in matchers.iter().filter(|matcher| matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex)) {
+                cost_left = cost_left.checked_sub(regex::cost(&matcher.value)).ok_or(LabelPolicyError::TooCostly)?;
+            }
+            Ok((tenant, Selector::compile(&matchers).map_err(LabelPolicyError::Selector)?))
+        };
+        entries.into_iter().map(compile).collect::<Result<_, _>>().map(LabelPolicyHeader)
     }
 
     /// What is left of `granted` under the entries for `tenant`. Without tenants, all entries count.
@@ -53,12 +67,12 @@ impl LabelPolicyHeader {
     }
 }
 
-fn parse_entry(entry: &str) -> Result<(TenantId, Selector), LabelPolicyError> {
+fn parse_entry(entry: &str) -> Result<(TenantId, Vec<Matcher>), LabelPolicyError> {
     let (tenant, encoded) = entry.split_once(':').ok_or(LabelPolicyError::Form)?;
     let tenant = TenantId::parse(tenant).map_err(|_| LabelPolicyError::Form)?;
     let parse = |encoded: &str| {
         let text = percent_decode_str(encoded).decode_utf8().map_err(|_| LabelPolicyError::Form)?;
-        StreamPolicy::parse_selector(&text).map_err(|error| LabelPolicyError::Selector(error.to_string()))
+        parse_matchers(&text, true).map_err(|error| LabelPolicyError::Selector(error.to_string()))
     };
     // Encoders for forms write `+` for a blank.
     Ok((tenant, parse(encoded).or_else(|error| parse(&encoded.replace('+', " ")).map_err(|_| error))?))
@@ -93,6 +107,8 @@ mod tests {
         }
         assert_eq!(narrowed(&["a:{x=`1`}"; 257], Some("a"), &[]), Err(LabelPolicyError::TooMany));
         assert_eq!(narrowed(&["a:{x=`1`}"; 129], Some("a"), &["{y=`1`}", "{y=`2`}"]), Err(LabelPolicyError::TooMany));
+        assert_eq!(narrowed(&["a:{x=~`(.{30}){30}`}"; 10], Some("a"), &[]), Err(LabelPolicyError::TooCostly));
+        assert!(narrowed(&["a:{x=~`team-.*`}"; 256], Some("a"), &[]).is_ok());
     }
 
     proptest! {

@@ -29,6 +29,7 @@ pub use grants::{Grant, Grants, Streams, Tenants};
 pub use identity::Identity;
 pub use label_policy::{LabelPolicyError, LabelPolicyHeader};
 pub use login::{ATTEMPT_COOKIE, ATTEMPT_LIFETIME, BegunLogin, FinishedLogin, LOGIN_COOKIE, LOGIN_LIFETIME, LoginError};
+pub use passwords::ClientAddress;
 pub use scope::Scope;
 pub use shared_keys::MEMBER_HEADER;
 pub use token::{TokenHash, new_token};

@@ -183,11 +183,12 @@ impl Access {
 }
 
 fn failed(issuer: &Issuer, error: &ProviderError) -> LoginError {
-    warn!(issuer = &*issuer.name, %error, "a login has failed");
-    match error {
-        ProviderError::Refused { code, .. } => LoginError::Refused(code.clone()),
-        ProviderError::File { .. } | ProviderError::Request { .. } | ProviderError::Stopping(_) => LoginError::ProviderAway,
+    // The audit log has the provider's refusals, within its limit.
+    if let ProviderError::Refused { code, .. } = error {
+        return LoginError::Refused(code.clone());
     }
+    warn!(issuer = &*issuer.name, %error, "a login has failed");
+    LoginError::ProviderAway
 }
 
 /// An error code of OAuth, such as `access_denied`, without anything else that its sender may have put there.

@@ -18,28 +18,39 @@ use tokio::sync::Mutex;
 /// After a failed check, the next waits this many times as long as that took.
 const PAUSE_FACTOR: u32 = 3;
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// Checks that may wait for one user name from one address, and for all names from one address.
+/// Checks that may wait for one user name from one client, for all names from one client, and for all clients behind one peer.
 const WAITING_PER_NAME: usize = 8;
-const WAITING_PER_ADDRESS: usize = 256;
+const WAITING_PER_CLIENT: usize = 64;
+const WAITING_PER_PEER: usize = 256;
 const REMEMBERED_MAX: usize = 16_384;
+
+/// Where a request comes from.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct ClientAddress {
+    /// The other end of the connection.
+    pub peer: Option<IpAddr>,
+    /// Whom the peer says it is a proxy for. It only divides the peer's own share of the checks.
+    pub forwarded_for: Option<IpAddr>,
+}
 
 pub(crate) struct Passwords {
     seams: Seams,
     /// Keeps what is remembered from being a fast hash of the password.
     salt: String,
     /// Guesses cannot push these out.
-    right: Cache<TokenHash, ()>,
+    right: Arc<Cache<TokenHash, ()>>,
     /// Lets requests with the same credential share one check.
     recent: Cache<TokenHash, bool>,
-    by_name: Lanes<(Option<IpAddr>, String)>,
-    by_address: Lanes<Option<IpAddr>>,
+    by_name: Lanes<(ClientAddress, String)>,
+    by_client: Lanes<ClientAddress>,
+    by_peer: Lanes<Option<IpAddr>>,
     /// Held during a check. Has the monotonic time before which the next must not begin.
     turn: Arc<Mutex<Duration>>,
 }
 
 /// A password that somebody has sent.
 pub(crate) struct Attempt<'a> {
-    pub(crate) address: Option<IpAddr>,
+    pub(crate) address: ClientAddress,
     pub(crate) user: &'a str,
     pub(crate) password: &'a [u8],
     /// The user's hash. For an unknown user, any that costs as much.
@@ -52,10 +63,11 @@ impl Passwords {
         Passwords {
             salt: random_text(&*seams.random),
             seams,
-            right: Cache::new(REMEMBERED_MAX),
+            right: Arc::new(Cache::new(REMEMBERED_MAX)),
             recent: Cache::new(REMEMBERED_MAX),
             by_name: Lanes::new(WAITING_PER_NAME),
-            by_address: Lanes::new(WAITING_PER_ADDRESS),
+            by_client: Lanes::new(WAITING_PER_CLIENT),
+            by_peer: Lanes::new(WAITING_PER_PEER),
             turn: Arc::default(),
         }
     }
@@ -68,29 +80,28 @@ impl Passwords {
         if self.right.get(&key).is_some() {
             return Ok(true);
         }
-        let checked = within(&*self.seams.clock, WAIT_MAX, self.recent.get_or_insert_async(&key, self.check(attempt))).await;
-        let is_right = checked.ok_or(Denial::Busy)??;
-        if is_right {
-            self.right.insert(key, ());
-        }
-        Ok(is_right)
+        within(&*self.seams.clock, WAIT_MAX, self.recent.get_or_insert_async(&key, self.check(attempt, key))).await.ok_or(Denial::Busy)?
     }
 
     /// Each lane lets one check through, so a flood for one name, or from one address, is only one check ahead of any other.
-    async fn check(&self, attempt: &Attempt<'_>) -> Result<bool, Denial> {
+    async fn check(&self, attempt: &Attempt<'_>, key: TokenHash) -> Result<bool, Denial> {
         let _of_name = self.by_name.enter((attempt.address, attempt.user.to_owned())).await.ok_or(Denial::Busy)?;
-        let _of_address = self.by_address.enter(attempt.address).await.ok_or(Denial::Busy)?;
+        let _of_client = self.by_client.enter(attempt.address).await.ok_or(Denial::Busy)?;
+        let _of_peer = self.by_peer.enter(attempt.address.peer).await.ok_or(Denial::Busy)?;
         let mut not_before = Arc::clone(&self.turn).lock_owned().await;
         let clock = Arc::clone(&self.seams.clock);
         if let Some(pause) = not_before.checked_sub(clock.monotonic()).filter(|pause| !pause.is_zero()) {
             clock.sleep(pause).await;
         }
         let (password, hash, is_known) = (attempt.password.to_vec(), Arc::clone(attempt.hash), attempt.is_known);
-        // The job keeps the turn, since it goes on when its client leaves.
+        let right = Arc::clone(&self.right);
+        // The job goes on when its client leaves, so it keeps the turn, and its outcome serves the retry.
         let job = move || {
             let start = clock.monotonic();
             let is_right = bcrypt::verify(password, &hash).unwrap_or(false) && is_known;
-            if !is_right {
+            if is_right {
+                right.insert(key, ());
+            } else {
                 let end = clock.monotonic();
                 *not_before = end + (end - start) * PAUSE_FACTOR;
             }
@@ -107,7 +118,7 @@ mod tests {
     use skald_testkit::SimWorld;
 
     fn attempt<'a>(user: &'a str, password: &'a str, hash: &'a Arc<str>) -> Attempt<'a> {
-        Attempt { address: None, user, password: password.as_bytes(), hash, is_known: user != "nobody" }
+        Attempt { address: ClientAddress::default(), user, password: password.as_bytes(), hash, is_known: user != "nobody" }
     }
 
     fn hash(password: &str) -> Arc<str> {
@@ -140,6 +151,19 @@ mod tests {
             assert_eq!(passwords.is_right(&attempt("ana", "right", &hash)).now_or_never(), Some(Ok(true)));
             assert_eq!(passwords.is_right(&attempt("bo", "right", &hash)).now_or_never(), None);
         }
+    }
+
+    #[test]
+    fn a_flood_through_a_proxy_leaves_room_for_its_other_clients() {
+        let (world, hash) = (SimWorld::new(1), hash("right"));
+        let passwords = Passwords::new(world.seams());
+        let _running = passwords.turn.try_lock().unwrap();
+        let from = |last: u8| ClientAddress { peer: None, forwarded_for: Some([192, 0, 2, last].into()) };
+        let names: Vec<String> = (0..2 * WAITING_PER_PEER).map(|number| number.to_string()).collect();
+        let attempts: Vec<_> = names.iter().map(|name| Attempt { address: from(1), ..attempt(name, "guess", &hash) }).collect();
+        let mut waiting: Vec<_> = attempts.iter().map(|attempt| Box::pin(passwords.is_right(attempt))).collect();
+        assert_eq!(waiting.iter_mut().filter_map(|check| check.now_or_never()).count(), names.len() - WAITING_PER_CLIENT);
+        assert_eq!(passwords.is_right(&Attempt { address: from(2), ..attempt("ana", "right", &hash) }).now_or_never(), None);
     }
 
     #[test]

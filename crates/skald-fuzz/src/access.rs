@@ -2,7 +2,7 @@
 
 use crate::Target;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use skald_access::{Access, AccessFile, Credential, LabelPolicyHeader, Streams};
+use skald_access::{Access, AccessFile, ClientAddress, Credential, LabelPolicyHeader, Streams};
 use skald_config::Config;
 use skald_logql::exec::StreamPolicy;
 use skald_testkit::SimWorld;
@@ -75,7 +75,10 @@ pub(crate) const HEADERS: Target = Target {
         config.access.file = Some("access.yaml".into());
         let access = Access::load(&config, world.seams()).expect("the file is right");
         if let Ok(credential) = Credential::of(&headers) {
-            assert_eq!(world.spawner.run(access.authenticate(&credential, None)).is_ok(), credential == Credential::None);
+            assert_eq!(
+                world.spawner.run(access.authenticate(&credential, ClientAddress::default())).is_ok(),
+                credential == Credential::None
+            );
         }
         let granted = Streams::Only(StreamPolicy::from_texts(&[r#"{team="a"}"#]).expect("a selector"));
         if let Ok(left) = LabelPolicyHeader::of(&headers).and_then(|header| header.narrow(None, &granted)) {

@@ -10,7 +10,7 @@ use http::header::{CACHE_CONTROL, SET_COOKIE, X_CONTENT_TYPE_OPTIONS};
 use http::{Extensions, HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 use skald_access::{ATTEMPT_COOKIE, ATTEMPT_LIFETIME, LOGIN_COOKIE, LOGIN_LIFETIME};
-use skald_access::{Access, Credential, Grant, LoginError, Tenants, cookie};
+use skald_access::{Access, ClientAddress, Credential, Grant, LoginError, Tenants, cookie};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,7 +75,8 @@ async fn finish_login(State(access): State<Arc<Access>>, query: RawQuery, header
 
 /// Makes the browser forget its login. A copy of the cookie stays valid until it expires.
 async fn logout(State(access): State<Arc<Access>>, headers: HeaderMap) -> Response {
-    let caller = access.authenticate(&Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default().to_owned()), None).await;
+    let login = Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default().to_owned());
+    let caller = access.authenticate(&login, ClientAddress::default()).await;
     let audited = Audited { caller: caller.ok().map(|caller| Arc::clone(caller.name())), reason: None };
     (StatusCode::NO_CONTENT, [set_cookie(LOGIN_COOKIE, "", Duration::ZERO)], Extension(audited), ()).into_response()
 }

@@ -1,7 +1,7 @@
 use crate::tenancy::{TenancyError, only};
 use bytes::Bytes;
 use http::Extensions;
-use skald_access::{Access, Credential, Identity, Scope, Streams};
+use skald_access::{Access, ClientAddress, Credential, Identity, Scope, Streams};
 use skald_logql::exec::StreamPolicy;
 use skald_model::TenantId;
 use std::sync::{Arc, OnceLock};
@@ -37,7 +37,7 @@ pub(crate) struct PermittedCaller {
 
 impl PermittedCaller {
     async fn is_still_allowed(&self) -> bool {
-        let Ok(identity) = self.access.authenticate(&self.credential, None).await else { return false };
+        let Ok(identity) = self.access.authenticate(&self.credential, ClientAddress::default()).await else { return false };
         let is_granted = |(scope, tenant, streams): &(Scope, TenantId, Streams)| {
             self.access.with_grants(|grants| grants.streams(&identity, *scope, tenant)).is_some_and(|now| now.cover(streams))
         };

@@ -174,10 +174,11 @@ async fn not_found() -> Response {
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
 
-/// Rejects non-gRPC requests. Otherwise a push sent to the wrong port would get status 200 and appear to succeed.
+/// Rejects non-gRPC requests. Otherwise a push sent to the wrong port would get status 200 and appear to succeed, and a web page
+/// could call by HTTP/1.
 async fn only_grpc(request: Request, next: Next) -> Response {
     let content_type = request.headers().get(CONTENT_TYPE).map_or(&b""[..], |value| value.as_bytes());
-    if content_type.starts_with(b"application/grpc") {
+    if content_type.starts_with(b"application/grpc") && request.version() == http::Version::HTTP_2 {
         return next.run(request).await;
     }
     (StatusCode::UNSUPPORTED_MEDIA_TYPE, "this port speaks gRPC alone, the HTTP API has a port of its own\n").into_response()

@@ -44,7 +44,7 @@ impl Cloud {
         let server = shared(&SERVER, || GcsServer::start().inspect(|server| server.create_bucket("logs")))?;
         let proxy = FaultProxy::start(&server.endpoint());
         let variables = vec![("STORAGE_EMULATOR_HOST", proxy.endpoint())];
-        Some(Cloud { scheme: "gs", endpoint_key: "storage.gcs.endpoint", proxy, variables })
+        Some(Cloud { scheme: "gs", endpoint_key: "STORAGE_EMULATOR_HOST", proxy, variables })
     }
 
     fn azure(variable: &'static str, secret: &str) -> Option<Self> {

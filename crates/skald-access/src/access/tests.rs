@@ -27,7 +27,7 @@ impl Server {
     }
 
     fn name(&self, credential: Credential) -> Result<String, Denial> {
-        self.world.spawner.run(self.access.authenticate(&credential, None)).map(|identity| identity.name().to_string())
+        self.world.spawner.run(self.access.authenticate(&credential, ClientAddress::default())).map(|identity| identity.name().to_string())
     }
 }
 

@@ -17,8 +17,11 @@ use skald_model::seam::{Disk, Seams, WorkDropped, run_blocking};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Logins that may ask the provider at a time. Others wait.
+const LOGINS_MAX: usize = 4;
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// How long metadata is used before it is fetched again.
 const METADATA_LIFETIME: Duration = Duration::from_secs(300);
@@ -56,15 +59,18 @@ pub(crate) struct ProviderClient {
     seams: Seams,
     /// With the monotonic time at which it was fetched.
     metadata: Arc<Mutex<Option<(Duration, Arc<Metadata>)>>>,
+    /// Anybody can begin logins and send codes, as often as they like. These bound what that costs us and the provider.
+    logins: Arc<Semaphore>,
 }
 
 impl ProviderClient {
     pub(super) fn new(settings: IssuerSettings, seams: Seams) -> Self {
-        ProviderClient { settings: Arc::new(settings), seams, metadata: Arc::default() }
+        ProviderClient { settings: Arc::new(settings), seams, metadata: Arc::default(), logins: Arc::new(Semaphore::new(LOGINS_MAX)) }
     }
 
     /// Where a browser logs in.
     pub(crate) async fn authorization_url(&self) -> Result<Url, ProviderError> {
+        let _turn = self.logins.acquire().await;
         checked("authorization_endpoint", &self.metadata().await?.authorization_endpoint)
     }
 
@@ -74,6 +80,7 @@ impl ProviderClient {
         struct Tokens {
             id_token: String,
         }
+        let _turn = self.logins.acquire().await;
         let metadata = self.metadata().await?;
         let url = checked("token_endpoint", &metadata.token_endpoint)?;
         let (client, secret) = self.client_and_secret("login.client_secret_file", login.client_secret_file.clone()).await?;

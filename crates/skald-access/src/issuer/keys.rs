@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::{info, warn};
 
-/// Keys in use are fetched again after this time, so that one that was withdrawn stops working.
+/// Keys are fetched again after this time, so that one that was withdrawn stops working.
 const REFRESH_AFTER: Duration = Duration::from_secs(600);
 /// Least time between two fetches for unknown key ids, which anybody can make up.
 const UNKNOWN_KEY_PAUSE: Duration = Duration::from_secs(60);
@@ -53,21 +53,15 @@ impl KeyCache {
         Arc::new(KeyCache { issuer: issuer.to_owned(), source, seams, current: ArcSwap::default(), fetches: Arc::default() })
     }
 
-    /// The keys at hand. If they are old, others are fetched in the background.
-    pub(super) fn current(self: &Arc<Self>) -> Arc<KeySet> {
-        if let Ok(fetches) = Arc::clone(&self.fetches).try_lock_owned()
-            && self.has_passed(REFRESH_AFTER, fetches.any)
-        {
-            self.fetch(fetches, false);
-        }
-        self.current.load_full()
+    pub(super) fn version(&self) -> u64 {
+        self.current.load().version
     }
 
     /// The keys, fetched again if none has this id and it is time. `None` if there never were any.
     pub(super) async fn with_key(self: &Arc<Self>, id: Option<&str>) -> Option<Arc<KeySet>> {
         let has_key = |set: &KeySet| set.keys.iter().any(|key| key.may_be(id));
         if has_key(&self.current.load()) {
-            return Some(self.current());
+            return Some(self.current.load_full());
         }
         let fetches = Arc::clone(&self.fetches).lock_owned().await;
         let set = self.current.load_full();
@@ -99,13 +93,29 @@ impl KeyCache {
         self.seams.spawner.spawn("keys of an issuer", Box::pin(task));
     }
 
-    fn replace(&self, published: Vec<Value>) {
+    /// Runs until the cache is dropped.
+    fn refresh_regularly(self: &Arc<Self>) {
+        let (weak, clock) = (Arc::downgrade(self), Arc::clone(&self.seams.clock));
+        let task = async move {
+            loop {
+                clock.sleep(REFRESH_AFTER).await;
+                let Some(cache) = weak.upgrade() else { return };
+                cache.fetch(Arc::clone(&cache.fetches).lock_owned().await, false);
+            }
+        };
+        self.seams.spawner.spawn("refresh of keys", Box::pin(task));
+    }
+
+    fn replace(self: &Arc<Self>, published: Vec<Value>) {
         let (before, keys) = (self.current.load(), published.iter().filter_map(PublicKey::of).collect::<Vec<_>>());
         if keys.is_empty() {
             warn!(issuer = self.issuer, "an issuer lists no key for RS256 or ES256, those from before stay");
         } else if published != before.published {
             info!(issuer = self.issuer, keys = keys.len(), "keys of an issuer fetched");
             self.current.store(Arc::new(KeySet { version: before.version + 1, keys, published }));
+            if before.version == 0 {
+                self.refresh_regularly();
+            }
         }
     }
 }
@@ -145,13 +155,11 @@ mod tests {
             (60, None, "d", Some(false), 5),
             (600, None, "a", Some(true), 6),
             (600, Some(vec![]), "a", Some(true), 7),
-            (600, Some(vec!["c"]), "a", Some(true), 8),
-            (0, Some(vec!["c"]), "a", Some(false), 9),
+            (600, Some(vec!["c"]), "a", Some(false), 9),
         ] {
-            world.clock.advance(Duration::from_secs(seconds));
             provider.0.lock().0 = listed;
+            world.spawner.run_by(&world.clock, cache.seams.clock.sleep(Duration::from_secs(seconds)));
             let set = world.spawner.run(cache.with_key(Some(id)));
-            drop(world.spawner.run(cache.fetches.lock()));
             let has_key = set.map(|set| set.keys.iter().any(|key| key.may_be(Some(id))));
             assert_eq!((has_key, provider.0.lock().1), (found, fetches), "{id} after {seconds}s");
         }

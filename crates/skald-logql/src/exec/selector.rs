@@ -5,6 +5,7 @@ use crate::parse::read_selector;
 use crate::regex::{Flags, few_matches, is_kept};
 use regex::bytes::Regex;
 use skald_model::{Labels, PairBits, quote};
+use std::collections::hash_map::{Entry, HashMap};
 use std::fmt;
 
 /// The compiled matchers of a stream selector; all must hold.
@@ -41,12 +42,24 @@ impl Selector {
 
     /// The error is a message for the user.
     pub fn compile(matchers: &[Matcher]) -> Result<Self, String> {
-        let regex = |matcher: &Matcher| match matcher.op {
-            MatchOp::Equal | MatchOp::NotEqual => Ok(None),
-            MatchOp::Regex | MatchOp::NotRegex => pattern::compile_selector(&matcher.value).map(Some),
+        Self::compile_with(matchers, &mut HashMap::new())
+    }
+
+    /// Shares the programs in `compiled`, and adds its own.
+    fn compile_with(matchers: &[Matcher], compiled: &mut HashMap<String, Regex>) -> Result<Self, String> {
+        let regex = |matcher: &Matcher| match (matcher.op, compiled.entry(matcher.value.clone())) {
+            (MatchOp::Equal | MatchOp::NotEqual, _) => Ok(None),
+            (_, Entry::Occupied(known)) => Ok(Some(known.get().clone())),
+            (_, Entry::Vacant(place)) => Ok(Some(place.insert(pattern::compile_selector(&matcher.value)?).clone())),
         };
-        let regexes = matchers.iter().map(regex).collect::<Result<_, _>>()?;
+        let regexes = matchers.iter().map(regex).collect::<Result<_, String>>()?;
         Ok(Selector { matchers: matchers.to_vec(), regexes })
+    }
+
+    /// Like [`Selector::parse`] for each text. A regular expression that several have, as those narrowed by a policy do, is compiled once.
+    pub(super) fn parse_all(texts: &[impl AsRef<str>]) -> Result<Vec<Self>, ParseError> {
+        let mut compiled = HashMap::new();
+        texts.iter().map(|text| Self::compile_with(&read_selector(text.as_ref())?, &mut compiled).map_err(ParseError::new)).collect()
     }
 
     /// A copy without the matchers on label `name`.
@@ -116,7 +129,7 @@ impl Selectors {
             let pairs = selector.matchers.iter().filter_map(one_of).collect();
             (selector, pairs)
         };
-        texts.iter().map(|text| Selector::parse(text).map(with_pairs)).collect::<Result<_, _>>().map(Selectors)
+        Ok(Selectors(Selector::parse_all(texts)?.into_iter().map(with_pairs).collect()))
     }
 
     /// Whether [`Selectors::parse`] is cheap because it has no regular expression to compile.
@@ -159,6 +172,15 @@ mod tests {
         assert_eq!(rest.matchers(), &matchers[1..]);
         assert!(rest.matches(&Labels::from_pairs([("a", "no"), ("b", "y"), ("c", "zz")]).expect("distinct")));
         assert!(!rest.matches(&Labels::from_pairs([("b", "y"), ("c", "x")]).expect("distinct")));
+    }
+
+    #[test]
+    fn selectors_with_one_regex_share_its_program() {
+        // Too large for the cache of compiled expressions.
+        let texts = ["x", "y"].map(|team| format!("{{app=~`(.{{100}}){{10}}\\pL{{40}}`, team=`{team}`}}"));
+        let selectors = Selector::parse_all(&texts).expect("valid");
+        let [one, other] = [0, 1].map(|i| selectors[i].regexes[0].as_ref().expect("a regex").as_str().as_ptr());
+        assert!(!Selectors::are_at_hand(&texts) && one == other);
     }
 
     fn of_matcher(op: &str, value: &str) -> Option<Selectors> {

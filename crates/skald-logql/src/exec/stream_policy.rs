@@ -29,7 +29,7 @@ impl StreamPolicy {
     /// # Errors
     /// If a text is not a selector.
     pub fn from_texts(texts: &[impl AsRef<str>]) -> Result<Self, ParseError> {
-        texts.iter().map(|text| Selector::parse(text.as_ref())).collect::<Result<Vec<_>, _>>().map(Self::any_of)
+        Selector::parse_all(texts).map(Self::any_of)
     }
 
     /// Without selectors, it allows nothing.

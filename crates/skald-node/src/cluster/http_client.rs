@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Short, so that we stop using a connection well before its server closes it.
-const IDLE_MAX: Duration = Duration::from_secs(10);
+/// Short, because only a new connection finds out in time that its process has vanished.
+const IDLE_MAX: Duration = Duration::from_secs(1);
 const IDLE_CONNECTIONS_MAX: usize = 64;
 
 pub(super) async fn connect(address: &str, seams: &Seams) -> io::Result<SendRequest<Body>> {

@@ -70,7 +70,10 @@ impl<'a> Recording<'a> {
         };
         let tenant = permit.tenants().ok().map(|tenants| tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|"));
         let caller = permit.identity().map(|identity| Arc::clone(identity.name()));
-        let record = AuditRecord { audit, caller, tenant, outcome: "abandoned", ..record_of(route, head) };
+        let mut record = AuditRecord { audit, caller, tenant, outcome: "abandoned", ..record_of(head) };
+        if route.action != Action::Login {
+            add_parameters(&mut record, route, query_of(head).unwrap_or_default().as_bytes());
+        }
         Recording { log, route, permit: permit.clone(), record: Some(record) }
     }
 
@@ -133,31 +136,34 @@ fn has_failed(response: &Response) -> bool {
 
 pub(super) fn record_refusal(log: &AuditLog, route: &Route, head: &Parts, refusal: &Refusal) {
     let proven = refusal.caller.as_deref();
-    let record = AuditRecord {
+    let mut record = AuditRecord {
         audit: "refusal",
         caller: proven.map(|caller| caller.name()).or(refusal.claimed_caller.as_ref()).cloned(),
         tenant: tenancy::named(&head.headers).ok().flatten().map(|named| cut(&named, TEXT_BYTES_MAX)),
         outcome: "refused",
         status: Some(refusal.status.as_u16()),
         reason: Some(cut(&refusal.message, TEXT_BYTES_MAX)),
-        ..record_of(route, head)
+        ..record_of(head)
     };
-    log.record_refusal(&record, proven.filter(|caller| !caller.is_anonymous()).map(|caller| caller.name()));
+    let known = proven.filter(|caller| !caller.is_anonymous());
+    // Strangers could fill the disk with long parameters.
+    if known.is_some() {
+        add_parameters(&mut record, route, query_of(head).unwrap_or_default().as_bytes());
+    }
+    log.record_refusal(&record, known.map(|caller| caller.name()));
 }
 
-fn record_of(route: &Route, head: &Parts) -> AuditRecord {
+fn record_of(head: &Parts) -> AuditRecord {
     let forwarded_for = head.headers.get_all("x-forwarded-for").iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
     // Proxies append, so the end is what can be trusted.
     let forwarded_for = forwarded_for.collect::<Vec<_>>().join(", ");
     let forwarded_for = &forwarded_for[forwarded_for.ceil_char_boundary(forwarded_for.len().saturating_sub(TEXT_BYTES_MAX))..];
-    let mut record = AuditRecord {
+    AuditRecord {
         address: address(head),
         forwarded_for: Some(forwarded_for.to_owned()).filter(|text| !text.is_empty()),
         route: format!("{} {}", head.method, cut(head.uri.path(), TEXT_BYTES_MAX)),
         ..AuditRecord::default()
-    };
-    add_parameters(&mut record, route, query_of(head).unwrap_or_default().as_bytes());
-    record
+    }
 }
 
 /// The values of a repeated name are joined by line breaks.

@@ -33,7 +33,10 @@ impl BrowserRules {
 
     pub(super) fn check(&self, route: &Route, head: &Parts) -> Result<(), Refusal> {
         let headers = &head.headers;
-        if !is_of_browser(headers) {
+        // Some libraries name the URL of a websocket as its origin, which is not our host behind a proxy. A page cannot remove the user
+        // agent from a websocket.
+        let is_program = headers.contains_key("sec-websocket-key") && is_forwarded(headers) && !headers.contains_key("user-agent");
+        if is_program || !is_of_browser(headers) {
             return Ok(());
         }
         let host = head.uri.authority().map_or_else(|| text(headers, "host").unwrap_or_default(), |authority| authority.as_str());
@@ -78,9 +81,13 @@ fn is_of_browser(headers: &HeaderMap) -> bool {
 /// Goes by what no page can make its browser send to a rebound name, which has no TLS.
 fn is_proxied(headers: &HeaderMap) -> bool {
     let has = |name: &'static str| headers.contains_key(name);
-    let is_forwarded = ["forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"].into_iter().any(has);
+    let is_forwarded = is_forwarded(headers);
     // A page can add no header to a websocket, nor keep its origin out. Grafana's proxy removes the origin.
     has("via") || (is_forwarded && has("sec-fetch-site")) || (has("sec-websocket-key") && (is_forwarded || !has("origin")))
+}
+
+fn is_forwarded(headers: &HeaderMap) -> bool {
+    ["forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"].into_iter().any(|name| headers.contains_key(name))
 }
 
 fn has_browsers_agent(headers: &HeaderMap) -> bool {
@@ -134,6 +141,7 @@ mod tests {
         for agent in ["user-agent: curl/8", "accept-language: *|sec-fetch-mode: cors", "user-agent: Mozilla/5.0 WindowsPowerShell/5.1"] {
             check("127.0.0.1", &format!("host: any.test|{agent}"), "qptf");
         }
+        check("127.0.0.1", "host: 127.0.0.1:3100|origin: https://proxy.test|x-real-ip: 192.0.2.1", "qt");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::tls::ClientCertificate;
 use axum::extract::ConnectInfo;
 use http::StatusCode;
 use http::request::Parts;
-use skald_access::{Access, Credential, Denial, Grants, Identity, LabelPolicyHeader, Streams};
+use skald_access::{Access, ClientAddress, Credential, Denial, Grants, Identity, LabelPolicyHeader, Streams};
 use skald_model::TenantId;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -34,7 +34,7 @@ impl Decider {
             (_, Some(access)) => access,
         };
         let credential = Credential::of(&head.headers)?;
-        let identity = access.authenticate(&credential, address(head)).await?;
+        let identity = access.authenticate(&credential, client_address(head)).await?;
         match access.with_grants(|grants| self.granted(grants, &identity, route.needs, credential.user_name(), head)) {
             Ok(granted) => {
                 self.of_caller(PermittedCaller { access: Arc::clone(access), credential, identity: Arc::clone(&identity), granted }, head)
@@ -135,6 +135,11 @@ impl Decider {
             (None, None) => Err(refusal(TenancyError::Missing)),
         }
     }
+}
+
+fn client_address(head: &Parts) -> ClientAddress {
+    let last_line = head.headers.get_all("x-forwarded-for").into_iter().next_back().and_then(|line| line.to_str().ok());
+    ClientAddress { peer: address(head), forwarded_for: last_line.and_then(|line| line.rsplit(',').next()?.trim().parse().ok()) }
 }
 
 /// The other end of the connection.

@@ -165,6 +165,15 @@ fn records_have_the_parameters_that_are_no_secrets() {
 }
 
 #[test]
+fn only_the_refusals_of_known_callers_have_parameters() {
+    let server = Server::new(|_| ());
+    for headers in [&[][..], &[("authorization", "Bearer wrong")], &[ONE, (TENANT, "b")]] {
+        server.ask("GET /loki/api/v1/query?query=long", headers, "");
+    }
+    assert_eq!(server.records().iter().map(|record| record["parameters"]["query"].clone()).collect::<Value>(), json!([null, null, "long"]));
+}
+
+#[test]
 fn without_its_record_only_a_change_fails() {
     let server = Server::new(|_| ());
     *server.lines.lock() = None;

@@ -22,7 +22,7 @@ fn runtime(change: impl FnOnce(&mut Config)) -> Runtime {
 
 async fn ask(address: SocketAddr, path: &str) -> String {
     let mut connection = TokioNetwork.connect(&address.to_string()).await.expect("it listens");
-    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/grpc\r\nConnection: close\r\n\r\n");
     connection.write_all(request.as_bytes()).await.expect("it is open");
     let mut answer = String::new();
     connection.read_to_string(&mut answer).await.expect("it answers");

@@ -107,7 +107,7 @@ fn changes(server: &Server) -> Vec<&'static str> {
         server.total(r#"sum(count_over_time({job="page"}[1h]))"#) > 0.0,
         server.get("/loki/api/v1/rules").status != 404,
         server.get("/loki/api/v1/holds").json() != json!([]),
-        server.get("/loki/api/v1/delete").json() != json!([]),
+        !server.get("/loki/api/v1/delete").json().is_null(),
         !server.get("/log_level").text().contains("is info"),
         server.metric("skald_ingester_objects_flushed_total") > 0.0,
     ];

@@ -76,7 +76,7 @@ impl AccessFiles {
         format!(
             "auth_enabled: true
 limits_config: {{deletion_mode: filter-and-delete}}
-runtime_config: {{period: 100ms}}
+runtime_config: {{period: 1s}}
 access: {{file: '{folder}/access.yaml', key_file: '{folder}/keys', audit_file: '{folder}/audit.log'}}
 "
         )

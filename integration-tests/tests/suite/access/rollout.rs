@@ -32,7 +32,7 @@ impl Drop for Load<'_> {
 #[test]
 fn closing_a_cluster_and_rotating_its_key_and_a_token_refuse_nothing_and_lose_nothing() {
     let files = AccessFiles::new(&access_file(&["load"], &[OF_ALL]));
-    let settings = format!("auth_enabled: false\nruntime_config: {{period: 100ms}}\n{GENEROUS}");
+    let settings = format!("auth_enabled: false\nruntime_config: {{period: 1s}}\n{GENEROUS}");
     let Some(mut cluster) = Cluster::prepared(|server| operated(server.on_one_port()), &settings) else { return };
     cluster.distributors.truncate(1);
     cluster.queriers.truncate(1);
