@@ -66,6 +66,12 @@ impl Access {
         checked.into_iter().flatten().filter_map(Result::err).collect()
     }
 
+    /// The warnings that loading a valid access file logs.
+    pub fn doubts(config: &Config, disk: &dyn Disk) -> Vec<String> {
+        let parse = |path: &Path| AccessFile::parse(path, &read_bytes(disk, path).ok()?, only_tenant(config).as_ref()).ok();
+        config.access.file.as_deref().and_then(parse).iter().flat_map(|file| &file.doubts).map(ToString::to_string).collect()
+    }
+
     /// Whether there is an access file. Without one, everybody may do everything.
     pub fn is_on(&self) -> bool {
         self.config.file.is_some()
@@ -99,6 +105,7 @@ impl Access {
 
     /// An issuer whose settings are unchanged keeps its keys, which it may be unable to fetch now.
     fn put_in_force(&self, file: AccessFile) {
+        file.doubts.iter().for_each(|doubt| warn!("{doubt}"));
         let before = self.current.load();
         let issuers = file.issuers.iter().map(|(name, settings)| {
             let known = before.issuers.get(name).filter(|known| known.settings == *settings).cloned();

@@ -28,6 +28,8 @@ pub struct AccessFile {
     pub(crate) passwords: BTreeMap<String, (Arc<str>, Arc<Identity>)>,
     pub(crate) issuers: BTreeMap<String, IssuerSettings>,
     pub(crate) grants: Grants,
+    /// What is valid, but most likely does not do what was meant.
+    pub(crate) doubts: Vec<Problem>,
 }
 
 impl AccessFile {
@@ -50,9 +52,18 @@ type LineColumn = Option<(u64, u64)>;
 fn read_document(bytes: &[u8]) -> Result<Document, (LineColumn, String)> {
     let text = decode_text(bytes).map_err(|error| (error.place(), error.to_string()))?;
     let document: Option<Document> =
-        serde_saphyr::from_str_with_options(&text, yaml_options(DEPTH_MAX)).map_err(|error| yaml_error(&error))?;
+        serde_saphyr::from_str_with_options(&text, yaml_options(DEPTH_MAX)).map_err(|error| explained(yaml_error(&error)))?;
     // A file that is being written is empty for a moment.
     document.ok_or_else(|| (None, "the file is empty; write `grants: []` to refuse everyone".to_owned()))
+}
+
+/// The parser's words for the two usual mistakes do not say what to write.
+fn explained((place, message): (LineColumn, String)) -> (LineColumn, String) {
+    match message {
+        _ if message.contains("expected sequence start") => (place, r#"expected a list in brackets, such as [read] or ["*"]"#.to_owned()),
+        _ if message.contains("expected string scalar") => (place, r#"expected text; a selector needs quotes: '{app="a"}'"#.to_owned()),
+        _ => (place, message),
+    }
 }
 
 struct Reader<'a> {
@@ -81,9 +92,17 @@ impl Reader<'_> {
     }
 
     fn refuse_at(&mut self, place: LineColumn, key: &str, message: String) {
+        self.problems.push(self.problem(place, key, message));
+    }
+
+    fn doubt(&mut self, at: Location, key: &str, message: String) {
+        self.file.doubts.push(self.problem(Some((at.line(), at.column())), key, message));
+    }
+
+    fn problem(&self, place: LineColumn, key: &str, message: String) -> Problem {
         let path = self.path.display();
         let origin = place.map_or_else(|| path.to_string(), |(line, column)| format!("{path}:{line}:{column}"));
-        self.problems.push(Problem { origin, key: key.to_owned(), message });
+        Problem { origin, key: key.to_owned(), message }
     }
 
     fn user(&mut self, name: String, user: Spanned<UserEntry>) {
@@ -144,6 +163,12 @@ impl Reader<'_> {
             }
         }
         let (tenants, streams) = (self.tenants(at, tenants.unwrap_or_default(), &scopes), self.streams(at, streams));
+        if streams != Streams::All {
+            for scope in scopes.iter().filter(|scope| !scope.is_of_tenants() || **scope == Scope::Hold) {
+                let effect = if *scope == Scope::Hold { "is refused with streams" } else { "is not limited by streams" };
+                self.doubt(at, "grants.streams", format!("the scope {scope} {effect}"));
+            }
+        }
         let grant = Arc::new(Grant { scopes, tenants, streams });
         for name in to {
             if let Err(message) = self.give(&name.value, Arc::clone(&grant)) {
@@ -182,7 +207,16 @@ impl Reader<'_> {
                 Err(error) => self.refuse(name.referenced, "grants.tenants", error.to_string()),
             }
         }
-        if names.iter().any(|name| name.value == ALL_TENANTS) { Tenants::All } else { Tenants::Only(tenants) }
+        if names.iter().any(|name| name.value == ALL_TENANTS) {
+            return Tenants::All;
+        }
+        if let Some(only) = self.only_tenant.filter(|only| !tenants.contains(*only)) {
+            self.doubt(at, "grants.tenants", format!("auth_enabled is off, so all data is in the tenant {only}; leave tenants out"));
+        }
+        for name in names.iter().filter(|name| name.value.contains('*')) {
+            self.doubt(name.referenced, "grants.tenants", format!("{:?} is the name of one tenant, not a pattern", name.value));
+        }
+        Tenants::Only(tenants)
     }
 
     fn streams(&mut self, at: Location, texts: Option<Vec<Spanned<String>>>) -> Streams {

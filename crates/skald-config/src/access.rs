@@ -18,7 +18,7 @@ settings! {
 }
 
 settings! {
-    /// TLS on the HTTP port, from PEM files that are reloaded every minute.
+    /// TLS on the HTTP port, from PEM files that are reloaded while running.
     #[derive(Default)]
     pub struct HttpTlsConfig {
         /// Certificate of this process, followed by any intermediates. Without it HTTP is not encrypted.

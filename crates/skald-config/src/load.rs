@@ -1,6 +1,6 @@
 use crate::check::check_section;
 use crate::setting::{Key, Kind, keys_of};
-use crate::unexpanded::unexpanded_file;
+use crate::unexpanded::{emptied_access, unexpanded_file};
 use crate::yaml::{YamlFile, read_bytes};
 use crate::{ByteSize, Config, ConfigError, Mode, Problem, decode_text, expand, memory_limit};
 use figment::providers::Serialized;
@@ -52,8 +52,13 @@ pub struct LoadedConfig {
 impl Source {
     /// Nothing but this process's environment, as it is now.
     pub fn new(mode: Mode) -> Self {
-        let text = |text: std::ffi::OsString| text.into_string().ok();
-        let environment = std::env::vars_os().filter_map(|(name, value)| Some((text(name)?, text(value)?))).collect();
+        let environment = std::env::vars_os().filter_map(|(name, value)| {
+            let name = name.into_string().ok()?;
+            // Leaving these out would open the server. With a replaced byte, they name no file and stop the start.
+            let is_of_access = name.starts_with("SKALD_ACCESS__");
+            Some((name, if is_of_access { value.to_string_lossy().into_owned() } else { value.into_string().ok()? }))
+        });
+        let environment = environment.collect();
         Source { mode, file: None, expand_env: false, flags: Vec::new(), environment }
     }
 
@@ -109,6 +114,7 @@ fn load_layers(source: &Source, disk: &dyn Disk) -> Result<LoadedConfig, ConfigE
     let mut given = file.as_ref().map_or_else(Figment::new, Figment::from);
     // The file alone too: a section in which it is wrong may be covered by a later layer.
     let mut found = check_keys(&given, file.as_ref());
+    found.extend(file.as_ref().and_then(|file| emptied_access(source, file, disk)));
     for value in variables(&source.environment).into_iter().chain(source.flags.iter().map(SingleValue::of_flag)) {
         given = given.merge(value);
     }

@@ -18,6 +18,20 @@ pub(crate) fn unexpanded_file(source: &Source, disk: &dyn Disk) -> Option<Proble
     Some(Problem { origin: format!("{}:{line}", path.display()), key: String::new(), message: format!("note: {TURN_ON}") })
 }
 
+/// `file: ${NAME}` with an empty variable reads like no access file at all, which would open the server.
+pub(crate) fn emptied_access(source: &Source, expanded: &YamlFile, disk: &dyn Disk) -> Option<Problem> {
+    let has_file = |file: &YamlFile| Value::from(file.dict.clone()).find_ref("access.file").is_some();
+    if !source.expand_env || has_file(expanded) {
+        return None;
+    }
+    // `${NAME:-}` says that nothing is a value. Any other variable is replaced by something.
+    let text = pattern(r"\$\{\w+\}").replace_all(&lines(source, disk).join("\n"), "set").into_owned();
+    let filled = YamlFile::parse("", crate::expand(&text, &|name| source.variable(name)).ok()?.as_bytes()).ok()?;
+    let origin = expanded.origin(&["access", "file"].map(str::to_owned), true);
+    let message = "its variable is empty or not set, which would let everybody in; write ${NAME:-} to allow that".to_owned();
+    has_file(&filled).then(|| Problem { origin, key: "access.file".to_owned(), message })
+}
+
 /// Warnings about the files of a configuration that was loaded.
 pub(crate) fn doubts(source: &Source, config: &Config, disk: &dyn Disk) -> Vec<String> {
     let (braces, bare) = (pattern(r"\$\{[A-Za-z_]"), pattern(r"^\$[A-Z][A-Z0-9_]{2,}$"));

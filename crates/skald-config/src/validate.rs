@@ -98,6 +98,11 @@ impl Config {
         let is_prefix = !ring.prefix.is_empty() && ring.prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
         must(is_prefix, "ring.prefix", "must consist of letters, digits and -_./".to_owned());
         must(ring.username.is_some() == ring.password_file.is_some(), "ring.password_file", "goes with ring.username".to_owned());
+        let access = &self.access;
+        for (key, path) in [("access.file", &access.file), ("access.key_file", &access.key_file), ("access.audit_file", &access.audit_file)]
+        {
+            must(path.as_ref().is_none_or(|path| !path.as_os_str().is_empty()), key, "must not be empty".to_owned());
+        }
         for host in &server.allowed_hosts {
             let url = if host.contains("://") { host.clone() } else { format!("http://{host}") };
             let is_origin = is_http(&url) && url.matches('/').count() == 2 && !url.contains(['*', '@']);

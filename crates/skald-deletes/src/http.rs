@@ -19,7 +19,7 @@ use skald_model::seam::Clock;
 use skald_model::{ErrorKind, TenantId, TimeRange, Timestamp};
 use skald_rpc::http_status;
 use skald_runtime::tenancy::TenancyError;
-use skald_runtime::{Permit, Routes, chain, dry_run, query_of, route};
+use skald_runtime::{Audited, Permit, Routes, chain, dry_run, query_of, route};
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -130,7 +130,7 @@ async fn create(State(api): State<Api>, request: HttpRequest) -> Result<Response
         return wanted.count(&api).await;
     }
     let id = wanted.deletes.add(&wanted.tenant, &wanted.query, wanted.start, wanted.end).await?;
-    Ok((StatusCode::NO_CONTENT, [(ID_HEADER, id)]).into_response())
+    Ok((StatusCode::NO_CONTENT, Audited::made("request_id", &id), [(ID_HEADER, id)]).into_response())
 }
 
 /// The dry run, for clients that do not know their server: one without dry runs answers 404 here, but ignores `dry_run` and deletes.

@@ -92,6 +92,7 @@ pub fn tls_config(tls: &TlsOptions<'_>) -> Result<ClientConfig, TlsError> {
     let name = tls.server_name.map(|name| ServerName::try_from(name.to_owned())).transpose();
     let verifier = Verifier {
         trusted: WebPkiServerVerifier::builder_with_provider(Arc::new(root_store(tls.roots)?), provider.clone()).build().ok(),
+        given: if let Roots::Pem(pem) = tls.roots { certificates(pem).unwrap_or_default() } else { Vec::new() },
         name: name.map_err(|_| TlsProblem::NotHostName.of("server_name"))?,
         skips: tls.skip_verify,
         algorithms: provider.signature_verification_algorithms,

@@ -1,7 +1,8 @@
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 use std::sync::Arc;
 
@@ -10,6 +11,8 @@ use std::sync::Arc;
 pub(crate) struct Verifier {
     /// `None` on a system without CAs, where plain HTTP must still work.
     pub trusted: Option<Arc<WebPkiServerVerifier>>,
+    /// The certificates that were given as authorities. A server may have one of them as its own.
+    pub given: Vec<CertificateDer<'static>>,
     pub name: Option<ServerName<'static>>,
     pub skips: bool,
     pub algorithms: WebPkiSupportedAlgorithms,
@@ -30,7 +33,16 @@ impl ServerCertVerifier for Verifier {
             return Ok(ServerCertVerified::assertion());
         }
         let trusted = self.trusted.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        trusted.verify_server_cert(cert, intermediates, self.name.as_ref().unwrap_or(host), ocsp, now)
+        let name = self.name.as_ref().unwrap_or(host);
+        match trusted.verify_server_cert(cert, intermediates, name, ocsp, now) {
+            // `openssl req -x509` marks its certificate as an authority. curl and Go accept that, and its dates are checked by now.
+            Err(Error::InvalidCertificate(CertificateError::Other(why)))
+                if format!("{why:?}").contains("CaUsedAsEndEntity") && self.given.iter().any(|given| given == cert) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(cert)?, name).map(|()| ServerCertVerified::assertion())
+            }
+            outcome => outcome,
+        }
     }
 
     fn verify_tls12_signature(&self, message: &[u8], cert: &CertificateDer<'_>, signature: &DigitallySignedStruct) -> Signed {

@@ -6,6 +6,8 @@ use skald_access::Access;
 use skald_config::{BucketUrl, Config, Limits, Overrides};
 use skald_model::seam::Disk;
 use skald_runtime::{Tls, chain};
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 /// A server program. It checks only what it uses, since the files of the others may be on their machines alone.
@@ -59,6 +61,10 @@ impl Program {
         problems.extend(Tls::of_grpc_port(config, disk.clone()).err().map(|error| error.to_string()));
         problems.extend(Tls::of_http_port(config, disk.clone()).err().map(|error| error.to_string()));
         problems.extend(Access::problems(config, disk.as_ref()).iter().map(|error| chain(error)));
+        if let Some(folder) = config.access.audit_file.as_deref().and_then(Path::parent).filter(|folder| *folder != Path::new("")) {
+            let missing = disk.list(folder).err().filter(|error| error.kind() == io::ErrorKind::NotFound);
+            problems.extend(missing.map(|_| format!("access.audit_file: the folder '{}' does not exist", folder.display())));
+        }
         let members_are_known = config.access.key_file.is_some() || config.server.grpc_tls.ca_file.is_some();
         if config.access.file.is_some() && !members_are_known && !matches!(self, Program::Serve | Program::Compactor) {
             let why = "so that the processes of the cluster can prove themselves to each other";

@@ -18,7 +18,7 @@ use skald_config::{decode_text, render_value};
 use skald_logql::exec::StreamPolicy;
 use skald_model::{ErrorKind, TenantId};
 use skald_runtime::tenancy::TenancyError;
-use skald_runtime::{Permit, Routes, chain, route};
+use skald_runtime::{Audited, Permit, Routes, chain, route};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -202,7 +202,7 @@ async fn set_group(
     } else {
         ruler.0.registry.change(&caller.tenant, set).await?;
     }
-    Ok(accepted(&ruler))
+    Ok((Audited::made("group", &group.name), accepted(&ruler)).into_response())
 }
 
 async fn delete_namespace(State(ruler): State<Ruler>, Path(namespace): Path<String>, extensions: Extensions) -> Result<Response, ApiError> {

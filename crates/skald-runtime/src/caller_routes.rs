@@ -1,11 +1,9 @@
 //! The routes that are about the caller: who it is, and a browser's login.
 
-use crate::guard::Audited;
-use crate::{Permit, Routes, route};
+use crate::{Audited, Permit, Routes, route};
 use axum::Json;
 use axum::extract::{RawQuery, State};
-use axum::response::{AppendHeaders, IntoResponse, Response};
-use axum::{Extension, response::Redirect};
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use http::header::{CACHE_CONTROL, SET_COOKIE, X_CONTENT_TYPE_OPTIONS};
 use http::{Extensions, HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
@@ -65,9 +63,9 @@ async fn finish_login(State(access): State<Arc<Access>>, query: RawQuery, header
     match access.finish_login(cookie(&headers, ATTEMPT_COOKIE), &parameters(query)).await {
         Ok(finished) => {
             let cookies = [set_cookie(LOGIN_COOKIE, &finished.cookie, LOGIN_LIFETIME), set_cookie(ATTEMPT_COOKIE, "", Duration::ZERO)];
-            let audited = Audited { caller: Some(Arc::clone(finished.identity.name())), reason: None };
+            let audited = Audited::caller(Some(&finished.identity));
             let next = Redirect::to(finished.next.as_deref().unwrap_or(route::WHOAMI.paths[0]));
-            (NO_STORE, AppendHeaders(cookies), Extension(audited), next).into_response()
+            (NO_STORE, AppendHeaders(cookies), audited, next).into_response()
         }
         Err(error) => failed(&error),
     }
@@ -77,8 +75,8 @@ async fn finish_login(State(access): State<Arc<Access>>, query: RawQuery, header
 async fn logout(State(access): State<Arc<Access>>, headers: HeaderMap) -> Response {
     let login = Credential::Login(cookie(&headers, LOGIN_COOKIE).unwrap_or_default().to_owned());
     let caller = access.authenticate(&login, ClientAddress::default()).await;
-    let audited = Audited { caller: caller.ok().map(|caller| Arc::clone(caller.name())), reason: None };
-    (StatusCode::NO_CONTENT, [set_cookie(LOGIN_COOKIE, "", Duration::ZERO)], Extension(audited), ()).into_response()
+    let audited = Audited::caller(caller.as_deref().ok());
+    (StatusCode::NO_CONTENT, [set_cookie(LOGIN_COOKIE, "", Duration::ZERO)], audited, ()).into_response()
 }
 
 fn parameters(RawQuery(query): RawQuery) -> HashMap<String, String> {
@@ -90,6 +88,6 @@ fn set_cookie(name: &str, value: &str, lifetime: Duration) -> (HeaderName, Strin
 }
 
 fn failed(error: &LoginError) -> Response {
-    let audited = Extension(Audited { caller: None, reason: Some(error.to_string()) });
+    let audited = Audited::reason(error.to_string());
     (error.status(), NO_STORE, [(X_CONTENT_TYPE_OPTIONS, "nosniff")], audited, format!("{error}\n")).into_response()
 }

@@ -7,7 +7,8 @@ mod decision;
 mod metrics;
 mod refusal;
 
-pub(crate) use audit::{Audited, sink as audit_sink};
+pub use audit::Audited;
+pub(crate) use audit::sink as audit_sink;
 
 use crate::route::{Action, Needs, Port, Route};
 use crate::{Metrics, Permit, Routes};
@@ -91,15 +92,16 @@ async fn guarded(State((guard, route)): State<(Arc<Guard>, &'static Route)>, req
             return refusal.response(route.port, &head.headers);
         }
     };
-    guard.count(route, permit.identity().map(Arc::as_ref), true);
     let log = guard.audit.as_ref().filter(|_| !matches!(route.action, Action::Status | Action::Push));
     let recording = log.map(|log| Recording::new(log, route, &head, &permit));
-    head.extensions.insert(permit);
+    head.extensions.insert(permit.clone());
     let request = Request::from_parts(head, body);
-    match recording {
+    let response = match recording {
         Some(recording) => recording.run(request, next).await,
         None => next.run(request).await,
-    }
+    };
+    guard.count(route, permit.identity().map(Arc::as_ref), response.status() != http::StatusCode::FORBIDDEN);
+    response
 }
 
 #[cfg(test)]

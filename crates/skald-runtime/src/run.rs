@@ -80,7 +80,7 @@ pub fn verify(
 ) -> Result<Config, ExitCode> {
     let checked = || -> Result<Config, Box<dyn Error + Send + Sync>> {
         let config = skald_config::load(source, &StdDisk)?.config;
-        for doubt in skald_config::doubts(source, &config, &StdDisk) {
+        for doubt in [skald_config::doubts(source, &config, &StdDisk), skald_access::Access::doubts(&config, &StdDisk)].concat() {
             // There is nowhere else to report a failed write.
             let _ = writeln!(io::stderr(), "warning: {doubt}");
         }

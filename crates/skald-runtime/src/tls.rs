@@ -21,8 +21,8 @@ use std::time::Duration;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tracing::{info, warn};
 
-/// How often the files are reloaded.
-const RELOAD_PERIOD: Duration = Duration::from_secs(60);
+/// The files are reloaded at least this often.
+const RELOAD_PERIOD_MAX: Duration = Duration::from_secs(60);
 
 /// The certificates of one configuration section. New connections use the most recently loaded files.
 pub struct Tls {
@@ -98,12 +98,12 @@ impl Tls {
         Ok(Tls { section, files, protocol, server_name: None, disk, current })
     }
 
-    /// Reloads the files periodically until `self` is dropped. Open connections are not affected.
-    pub fn watch(self: &Arc<Self>, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) {
+    /// Reloads the files every `period`, or every minute if that is longer, until `self` is dropped. Open connections are not affected.
+    pub fn watch(self: &Arc<Self>, period: Duration, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>) {
         let (weak, jobs) = (Arc::downgrade(self), Arc::clone(&spawner));
         let task = async move {
             loop {
-                clock.sleep(RELOAD_PERIOD).await;
+                clock.sleep(period.min(RELOAD_PERIOD_MAX)).await;
                 let Some(tls) = weak.upgrade() else { return };
                 let section = tls.section;
                 match run_blocking(&*jobs, move || tls.reload()).await {

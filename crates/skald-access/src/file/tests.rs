@@ -98,6 +98,8 @@ fn a_mistake_is_named_with_its_line() {
         (r#"['{namespace="shop"}']"#, "", 8, "leave it out"),
         (r#"streams: ['{namespace="shop"}']"#, r#"stream: ['{namespace="shop"}']"#, 8, "unknown field `stream`"),
         (r#""shop"}'"#, r#""shop"} |= "x"'"#, 8, "only label matchers"),
+        ("[write]", "write", 7, "a list in brackets"),
+        (r#"'{namespace="shop"}'"#, r#"{namespace="shop"}"#, 8, "a selector needs quotes"),
         ("[prod, 7]", "[prod, a/b]", 9, "unsupported character"),
     ] {
         let error = parse(&example().replacen(right, wrong, 1)).err().unwrap_or_else(|| panic!("{wrong} is accepted"));
@@ -105,6 +107,17 @@ fn a_mistake_is_named_with_its_line() {
     }
     assert!(parse("# nothing\n").err().unwrap().contains("the file is empty"));
     assert!(parse("users:\nissuers:\ngrants: []").is_ok());
+}
+
+#[test]
+fn a_grant_that_does_not_do_what_it_seems_to_is_doubted() {
+    assert_eq!(parse(&example()).unwrap().doubts, []);
+    let text = "grants: [{to: [anonymous], scopes: [read, hold, admin], tenants: [team-*], streams: ['{a=\"b\"}']}]";
+    let doubts = AccessFile::parse(Path::new("access.yaml"), text.as_bytes(), Some(&tenant("fake"))).unwrap().doubts;
+    assert_eq!(doubts.len(), 4);
+    for (doubt, want) in doubts.iter().zip(["auth_enabled is off", "not a pattern", "hold is refused", "admin is not limited"]) {
+        assert!(doubt.message.contains(want), "{doubt}");
+    }
 }
 
 #[test]

@@ -27,6 +27,20 @@ fn any_number_of_comments_may_stand_in_a_row() {
 }
 
 #[test]
+fn an_empty_variable_does_not_turn_access_off() {
+    let file = |value: &str, environment| {
+        let source = Source { expand_env: true, ..source(environment).file("/etc/skald.yaml") };
+        let disk = TestDisk::with(&[MEMINFO, ("/etc/skald.yaml", &format!("access:\n  file: {value}\n"))]);
+        load(&source, &disk).map(|loaded| loaded.config.access.file).map_err(|error| error.to_string())
+    };
+    assert_eq!(file("${ACCESS}", &[("ACCESS", "a")]), Ok(Some("a".into())));
+    assert_eq!([file("${ACCESS:-}", &[]), file("", &[])], [Ok(None), Ok(None)]);
+    for environment in [&[][..], &[("ACCESS", "")]] {
+        assert!(file("${ACCESS}", environment).is_err_and(|error| error.starts_with("/etc/skald.yaml:2:3: access.file: its variable")));
+    }
+}
+
+#[test]
 fn a_refusal_shows_no_secret() {
     for yaml in [
         "telemetry: {traces_endpoint: 'u:S3CRET@host:4317'}",

@@ -4,10 +4,11 @@ use super::time::time;
 use super::{Api, Call, Refused, called, json_answer, seconds, show_author};
 use crate::{Hold, InForce};
 use axum::extract::{Request, State};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde_json::{Value, json};
 use skald_model::{TimeRange, Timestamp};
+use skald_runtime::Audited;
 
 const REASON_BYTES_MAX: usize = 1024;
 
@@ -24,7 +25,7 @@ pub(super) async fn create(State(api): State<Api>, request: Request) -> Result<R
         return Err(Refused::Invalid(format!("a hold needs a reason: one line of at most {REASON_BYTES_MAX} bytes")));
     }
     let hold = deletes.hold(&tenant, range, reason).await?;
-    Ok(json_answer(&shown(&hold, &deletes.known())))
+    Ok((Audited::made("hold_id", &hold.id), json_answer(&shown(&hold, &deletes.known()))).into_response())
 }
 
 pub(super) async fn list(State(api): State<Api>, request: Request) -> Result<Response, Refused> {

@@ -63,6 +63,7 @@ impl CallFailure {
             code => kind_of_grpc(code as i32).unwrap_or(ErrorKind::Unavailable),
         };
         let text = match kind {
+            _ if status.code() == Code::Unauthenticated => format!("ingester {address}: {}", status.message()),
             ErrorKind::InvalidInput | ErrorKind::NotFound | ErrorKind::Internal | ErrorKind::Unavailable => status.message().to_owned(),
             // Our handlers do not return these codes themselves.
             _ => format!("ingester {address}: {}", status.message()),

@@ -4,13 +4,16 @@ use super::Refusal;
 use super::decision::address;
 use crate::route::{Action, Needs, Route, Scope};
 use crate::{Permit, dry_run, query_of, tenancy};
+use axum::Extension;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::request::Parts;
-use skald_access::{AuditLog, AuditRecord, AuditSink};
+use rustix::fs::OFlags;
+use rustix::io::Errno;
+use skald_access::{AuditLog, AuditRecord, AuditSink, Identity};
 use skald_config::without_credentials;
 use skald_model::TenantId;
 use std::fs::{File, OpenOptions};
@@ -46,9 +49,26 @@ const TEXT_BYTES_MAX: usize = 512;
 
 /// What a handler adds to its request's record, in the extensions of its response.
 #[derive(Clone, Default)]
-pub(crate) struct Audited {
-    pub(crate) caller: Option<Arc<str>>,
-    pub(crate) reason: Option<String>,
+pub struct Audited {
+    caller: Option<Arc<str>>,
+    reason: Option<String>,
+    made: Option<(&'static str, String)>,
+}
+
+impl Audited {
+    /// Names what a change has made, where its URL does not. The change gets a second line with this parameter.
+    pub fn made(name: &'static str, value: &str) -> Extension<Self> {
+        Extension(Audited { made: Some((name, cut(value, TEXT_BYTES_MAX))), ..Audited::default() })
+    }
+
+    /// For a route that finds out the caller itself.
+    pub(crate) fn caller(caller: Option<&Identity>) -> Extension<Self> {
+        Extension(Audited { caller: caller.map(|caller| Arc::clone(caller.name())), ..Audited::default() })
+    }
+
+    pub(crate) fn reason(reason: String) -> Extension<Self> {
+        Extension(Audited { reason: Some(reason), ..Audited::default() })
+    }
 }
 
 /// The record of a request that was allowed. It is written when this is dropped, so also if the client leaves before the answer.
@@ -86,7 +106,7 @@ impl<'a> Recording<'a> {
         response
     }
 
-    /// A change is recorded before it runs, and again only if it fails.
+    /// A change is recorded before it runs, and again only if it fails or its handler has more to say.
     async fn run_change(mut self, mut request: Request, next: Next) -> Response {
         let mut record = AuditRecord { outcome: "allowed", ..self.record.take().expect("nothing was written yet") };
         // Only these take a form. A rule group may be sent under a form's content type.
@@ -100,7 +120,7 @@ impl<'a> Recording<'a> {
             Ok(()) => next.run(request).await,
             Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
         };
-        if has_failed(&response) {
+        if has_failed(&response) || response.extensions().get::<Audited>().is_some() {
             self.record = Some(record);
             self.answered(&response);
         }
@@ -109,11 +129,16 @@ impl<'a> Recording<'a> {
 
     fn answered(&mut self, response: &Response) {
         let Some(record) = &mut self.record else { return };
-        record.outcome = if has_failed(response) { "failed" } else { "allowed" };
-        record.status = Some(response.status().as_u16());
-        if let Some(Audited { caller, reason }) = response.extensions().get().cloned() {
-            (record.caller, record.reason) = (caller, reason);
-        }
+        let Audited { caller, reason, made } = response.extensions().get().cloned().unwrap_or_default();
+        (record.audit, record.outcome) = match response.status() {
+            // Some refusals take a look at the query or the stored rules.
+            StatusCode::FORBIDDEN => ("refusal", "refused"),
+            _ if has_failed(response) => (record.audit, "failed"),
+            _ => (record.audit, if made.is_some() { "done" } else { "allowed" }),
+        };
+        (record.status, record.reason) = (Some(response.status().as_u16()), reason);
+        record.caller = caller.or(record.caller.take());
+        record.parameters.extend(made);
     }
 }
 
@@ -192,20 +217,38 @@ fn cut(text: &str, bytes_max: usize) -> String {
 /// When the file cannot be opened now.
 pub(crate) fn sink(file: Option<&Path>) -> io::Result<AuditSink> {
     let Some(path) = file.map(Path::to_owned) else { return Ok(Arc::new(|lines, _| io::stderr().write_all(lines))) };
-    open(&path)?;
+    // A named pipe cannot be opened until it has a reader, which may start later.
+    match open(&path, OFlags::NONBLOCK) {
+        Err(error) if Errno::from_io_error(&error) != Some(Errno::NXIO) => return Err(error),
+        _ => {}
+    }
     Ok(Arc::new(move |lines, is_durable| append(&path, lines, is_durable)))
 }
 
 #[allow(clippy::disallowed_methods, reason = "this is the real audit file")]
-fn open(path: &Path) -> io::Result<File> {
-    OpenOptions::new().create(true).append(true).mode(0o640).open(path)
+fn open(path: &Path, flags: OFlags) -> io::Result<File> {
+    OpenOptions::new().create(true).append(true).mode(0o640).custom_flags(flags.bits().cast_signed()).open(path)
 }
 
 fn append(path: &Path, lines: &[u8], is_durable: bool) -> io::Result<()> {
-    let mut file = open(path)?;
+    let mut file = open(path, OFlags::empty())?;
     let before = file.metadata()?;
     // Half a line, as a full disk leaves it, would spoil the next one.
     file.write_all(lines).inspect_err(|_| _ = file.set_len(before.len()))?;
     // A pipe or a terminal cannot be synced.
     if is_durable && before.is_file() { file.sync_data() } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::fs::{CWD, Mode, mkfifoat};
+
+    #[test]
+    fn a_pipe_without_a_reader_lets_the_process_start_and_a_missing_folder_does_not() {
+        let folder = tempfile::tempdir().unwrap();
+        mkfifoat(CWD, folder.path().join("pipe"), Mode::RWXU).unwrap();
+        assert!(sink(Some(&folder.path().join("pipe"))).is_ok());
+        assert!(sink(Some(&folder.path().join("missing/audit.log"))).is_err());
+    }
 }

@@ -58,6 +58,10 @@ impl Runtime {
             // The log reports its own failures.
             self.on_stop("audit log", async move { _ = audit.flush().await });
         }
+        match &config.access.file {
+            Some(file) => tracing::info!(file = %file.display(), "access control is on"),
+            None => tracing::info!("there is no access.file, so whoever reaches a port may do everything"),
+        }
         let guard = Guard::new(config, access).with_audit(audit);
         guard.register(self.metrics());
         Ok(guard)
@@ -91,7 +95,7 @@ impl Runtime {
         let seams = self.seams();
         let tls = load(self.config(), Arc::clone(&seams.disk))?;
         if let Some(tls) = &tls {
-            tls.watch(Arc::clone(&seams.clock), Arc::clone(&seams.spawner));
+            tls.watch(self.config().runtime_config.period, Arc::clone(&seams.clock), Arc::clone(&seams.spawner));
         }
         Ok(known.get_or_init(|| tls).clone())
     }

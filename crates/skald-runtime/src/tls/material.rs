@@ -4,6 +4,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ResolvesServerCertUsingSni, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use skald_config::TlsConfig;
+use skald_http::{Roots, TlsOptions};
 use skald_model::ErrorKind;
 use skald_model::seam::Disk;
 use std::path::{Path, PathBuf};
@@ -69,16 +70,21 @@ impl Material {
 
     /// The configuration for outgoing connections.
     pub fn client(&self, protocol: Protocol) -> Result<ClientConfig, TlsError> {
+        if protocol == Protocol::Http {
+            let roots = self.ca.as_ref().map_or(Roots::System, |ca| Roots::Pem(&ca.text));
+            let config = skald_http::tls_config(&TlsOptions { roots, ..TlsOptions::default() });
+            return config.map_err(|error| self.ca.as_ref().expect("no other option is set").error(error.problem.to_string()));
+        }
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("the provider knows the default versions").with_root_certificates(self.roots()?);
-        let mut config = match self.own.as_ref().filter(|_| protocol == Protocol::Grpc) {
+        let mut config = match &self.own {
             Some((certificate, key)) => {
                 let config = builder.with_client_auth_cert(certificate.certificates()?, key.private_key()?);
                 config.map_err(|error| key.error(format!("cannot be used with {}: {error}", certificate.key)))?
             }
             None => builder.with_no_client_auth(),
         };
-        config.alpn_protocols = vec![if protocol == Protocol::Grpc { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
+        config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(config)
     }
 

@@ -63,7 +63,9 @@ pub fn run(client: &Client, cli: &Cli, console: &mut Console) -> Result<u8, CliE
 fn add_monitored(client: &Client, rows: &mut Vec<Row>) -> Result<(), ClientError> {
     rows.extend(ring(client)?);
     let metrics = Metrics::parse(&client.text("/metrics", "text/plain")?);
-    rows.extend([log, memory, disk, store, uploads, merging, rules, overrides, access, queries].iter().filter_map(|row| row(&metrics)));
+    rows.extend(
+        [log, memory, disk, store, uploads, merging, rules, overrides, access, audit, queries].iter().filter_map(|row| row(&metrics)),
+    );
     Ok(())
 }
 
@@ -186,6 +188,13 @@ fn access(metrics: &Metrics) -> Option<Row> {
     (metrics.get("skald_access_last_reload_successful")? == 0).then_some(row)
 }
 
+/// `None` unless records of the audit log were lost.
+fn audit(metrics: &Metrics) -> Option<Row> {
+    let lost = metrics.get("skald_audit_lost_records_total").filter(|lost| *lost > 0)?;
+    let text = format!("{lost} records could not be written since the start");
+    Some(Row { name: "audit log", text, value: json!({"lost_records": lost}), is_well: false })
+}
+
 /// `None` unless the process uploads to a bucket.
 fn uploads(metrics: &Metrics) -> Option<Row> {
     let objects = metrics.get("skald_store_upload_queue_objects")?;
@@ -278,6 +287,7 @@ skald_ruler_groups 3
 skald_ruler_broken_files 1
 skald_runtime_config_last_reload_successful 0
 skald_access_last_reload_successful 0
+skald_audit_lost_records_total 4
 "#;
         let server = FakeServer::start(|request: &Seen, _| Reply::new(if request.path == "/ring" { 404 } else { 200 }, TROUBLE));
         let want = "  state         ready
@@ -285,6 +295,7 @@ skald_access_last_reload_successful 0
 ! rules         3 groups, 1 files are wrong
 ! overrides     cannot be read, the last ones stay in force
 ! access        a file cannot be read, the last one stays in force
+! audit log     4 records could not be written since the start
 ";
         let ran = run(&server.address, &["status"], b"");
         assert_eq!((ran.code, ran.out.as_str()), (1, want));

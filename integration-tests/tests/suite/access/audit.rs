@@ -54,6 +54,10 @@ fn changes_queries_tails_and_refusals_are_recorded_without_secrets_and_pushes_ar
         let record = record.unwrap_or_else(|| panic!("{route} is answered before it is recorded"));
         assert!(record["caller"] == "user:operator" && record["outcome"] == "allowed", "{record}");
     }
+    for (path, made) in [("/loki/api/v1/delete", "request_id"), (HOLDS, "hold_id"), ("/loki/api/v1/rules/shop", "group")] {
+        let done = files.audited(&json!({"audit": "change", "route": format!("POST {path}"), "outcome": "done"}));
+        assert!(done["parameters"][made].is_string(), "{done}");
+    }
     assert_eq!(operator.call("POST", "/log_level?log_level=loud", "").status, 400);
     files.audited(&json!({"audit": "change", "route": "POST /log_level", "outcome": "failed", "status": 400}));
 
@@ -65,6 +69,10 @@ fn changes_queries_tails_and_refusals_are_recorded_without_secrets_and_pushes_ar
     assert_eq!(Caller::anonymous(&server).call("GET", "/config", "").status, 401);
     files.audited(&json!({"audit": "refusal", "route": "GET /config", "outcome": "refused", "status": 401}));
     assert_eq!(files.audit().iter().filter(|record| record["audit"] == "refusal").count(), 5, "{}", files.audit_text());
+
+    let narrowed = operator.with("x-prom-label-policy", "prod:{app=`other`}");
+    assert_eq!(narrowed.call("POST", &format!("/loki/api/v1/delete?{delete}"), "").status, 403);
+    files.audited(&json!({"audit": "refusal", "caller": "user:operator", "outcome": "refused", "status": 403}));
 
     let text = files.audit_text();
     assert!(!text.contains("user:agent") && !text.contains("to-be-forgotten"), "{text}");

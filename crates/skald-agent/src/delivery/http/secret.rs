@@ -26,7 +26,7 @@ impl Secret {
             Self::Inline(text) => Ok(text.clone()),
             Self::File(path) => {
                 let bytes = files.read(path).await?;
-                let text = String::from_utf8(bytes).map_err(|_| FileError::wrong(path, "not UTF-8"))?;
+                let text = skald_config::decode_text(&bytes).map_err(|_| FileError::wrong(path, "not UTF-8"))?;
                 Ok(text.trim().to_owned())
             }
         }
