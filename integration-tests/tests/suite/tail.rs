@@ -234,8 +234,11 @@ fn a_tenant_has_a_bounded_number_of_tails() {
 #[test]
 fn an_idle_tail_is_pinged_whatever_else_the_client_offers() {
     let server = Server::start("");
-    let offers =
-        [("Sec-WebSocket-Extensions", "permessage-deflate; client_max_window_bits"), ("Accept-Encoding", "gzip"), ("Origin", "http://x")];
+    let offers = [
+        ("Sec-WebSocket-Extensions", "permessage-deflate; client_max_window_bits"),
+        ("Accept-Encoding", "gzip"),
+        ("Origin", server.address()),
+    ];
     let mut tail = Tail::open_with(&server, "/loki/api/v1/tail", &[("query", ALL)], &offers);
     for _ in 0..3 {
         assert_eq!(tail.frame(), Frame::Ping);
