@@ -15,8 +15,6 @@ pub enum Scope {
 }
 
 impl Scope {
-    pub const ALL: [Scope; 7] = [Scope::Read, Scope::Write, Scope::Rules, Scope::Delete, Scope::Hold, Scope::Monitor, Scope::Admin];
-
     pub fn name(self) -> &'static str {
         match self {
             Scope::Read => "read",
