@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use tracing::{info, warn};
 
 /// How long records that nobody waits for are gathered before they are written.
-const GATHER: Duration = Duration::from_millis(100);
+const GATHER: Duration = Duration::from_millis(250);
 /// How long a change waits for its record to be written.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Records are lost while so many bytes wait.
