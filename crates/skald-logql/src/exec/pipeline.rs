@@ -351,7 +351,7 @@ impl Pipeline {
     }
 
     /// The selected rows not ruled out by columns or reduced lines. `batch` does not need full lines.
-    pub(crate) fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
+    pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let (Some(reduced), Some(fields)) = (&batch.reduced, self.parts.reduction.fields()) else {
             return self.select_by_column(batch, selection, &mut None).0;
         };

@@ -64,6 +64,11 @@ impl TimeCollector {
         })
     }
 
+    /// Takes over the times of another collector of the same query.
+    pub fn merge(&mut self, other: TimeCollector) {
+        self.places.extend(other.places);
+    }
+
     /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
         self.places.capacity() * size_of::<i64>()

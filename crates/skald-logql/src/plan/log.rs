@@ -93,9 +93,9 @@ impl LogPlan {
         self.stops_at_limit
     }
 
-    /// Whether the result is simply the first `limit` entries, regardless of content.
+    /// Whether the result is simply the first `limit` entries, regardless of content. False without a limit.
     pub fn takes_first_entries(&self) -> bool {
-        self.stops_at_limit && self.thinning.is_none() && self.pipeline().passes_everything()
+        self.stops_at_limit && self.limit() < usize::MAX && self.thinning.is_none() && self.pipeline().passes_everything()
     }
 
     /// Creates a collector. Several can be filled independently and merged.

@@ -1,7 +1,7 @@
 //! The rows of a decoded block as batches, frame by frame.
 
 use super::lent::Lent;
-use super::state::State;
+use super::operator::Operator;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use crate::sources::fetch::{BlockColumns, BlockRef, RawBlock};
@@ -58,7 +58,7 @@ impl DecodedBlock {
     }
 
     /// Like `shares`, but only the rows whose lines `state` needs are wanted.
-    pub(super) fn wanted_shares(&self, frame: &FrameEntry, state: &impl State) -> Vec<Share<'_>> {
+    pub(super) fn wanted_shares(&self, frame: &FrameEntry, state: &impl Operator) -> Vec<Share<'_>> {
         let wanted = |share: &Share<'_>| state.rows_wanted(&self.batch(share, frame, &FrameLines::None), &share.wanted);
         self.shares(frame).map(|share| Share { wanted: wanted(&share), ..share }).collect()
     }
@@ -98,7 +98,7 @@ impl DecodedBlock {
     }
 
     /// Evaluates the wanted rows of a share. Rows ruled out earlier still count as processed.
-    pub(super) fn add<S: State>(
+    pub(super) fn add<S: Operator>(
         &self,
         state: &mut Lent<'_, S>,
         share: &Share<'_>,

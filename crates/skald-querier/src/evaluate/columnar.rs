@@ -2,7 +2,7 @@
 
 use super::Reading;
 use super::block::{DecodedBlock, FrameLines, Share};
-use super::state::State;
+use super::operator::Operator;
 use crate::sources::filters::query_for;
 use crate::sources::unit::have_label;
 use skald_block::{ColumnarFrame, FieldChoice, FormatError, FrameEntry, Syntax, Text};
@@ -17,7 +17,7 @@ pub(super) fn read(
     (block, frame): (&DecodedBlock, &FrameEntry),
     shares: &mut [Share<'_>],
     reading: &Reading,
-    state: &impl State,
+    state: &impl Operator,
 ) -> Result<FrameLines, FormatError> {
     let spans = shares.iter().map(|share| share.in_frame(frame));
     let span = spans.reduce(|one, two| one.start.min(two.start)..one.end.max(two.end)).unwrap_or_default();

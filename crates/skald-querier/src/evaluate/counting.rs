@@ -1,6 +1,6 @@
 //! Evaluates a leaf from the cache and from object directories where possible, and reads the rest.
 
-use crate::evaluate::state::{Evaluation, State};
+use crate::evaluate::operator::{Evaluation, Operator};
 use crate::request::error::QueryError;
 use crate::request::stats::{CacheStats, QueryStats};
 use crate::request::work::Work;
@@ -95,21 +95,23 @@ impl Counting {
         let mut states = states.into_iter();
         let counted = self.rest.lock().take().map(MetricState);
         let mut all = counted.or_else(|| states.next()).unwrap_or_else(|| MetricState(LeafState::new(self.leaf.clone())));
-        states.try_for_each(|state| all.0.merge(state.0))?;
+        states.try_for_each(|state| all.merge(state))?;
         for number in 0..self.parts.len() {
             // This part needed no reads.
             if self.parts[number].counted.lock().is_some() {
                 self.finish_part(number, Vec::new(), true, &mut all)?;
             }
         }
-        Ok((all.0, self.shelf.as_ref().map(LeafCache::kept).unwrap_or_default()))
+        Ok((all.finish(), self.shelf.as_ref().map(LeafCache::kept).unwrap_or_default()))
     }
 }
 
 /// The state of one or several jobs.
 pub(crate) struct MetricState(pub(crate) LeafState);
 
-impl State for MetricState {
+impl Operator for MetricState {
+    type Output = LeafState;
+
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         self.0.add_batch(batch, selection)
     }
@@ -118,12 +120,16 @@ impl State for MetricState {
         self.0.rows_wanted(batch, selection)
     }
 
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
+    fn merge(&mut self, other: Self) -> Result<(), EvalError> {
+        self.0.merge(other.0)
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) -> LeafState {
+        self.0
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.heap_bytes()
     }
 }
 

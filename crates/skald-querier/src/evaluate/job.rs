@@ -2,7 +2,7 @@
 
 use super::block::{DecodedBlock, FrameLines, Share};
 use super::lent::{Lent, selection};
-use super::state::{Evaluation, State};
+use super::operator::{Evaluation, Operator};
 use super::{Laziness, Outcome, Reading, columnar, filter};
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
@@ -130,7 +130,7 @@ impl<E: Evaluation> Shared<E> {
             Some(part) => self.parts.lock().get_mut(&part).and_then(|open| open.states.pop()),
         };
         let mut decoder = self.decoders.lock().pop().unwrap_or_default();
-        let counted = taken.as_ref().map_or(0, State::heap_bytes) as u64;
+        let counted = taken.as_ref().map_or(0, Operator::heap_bytes) as u64;
         let state = taken.unwrap_or_else(|| self.evaluation.new_state(part));
         let mut lent = Lent { state, counted, held: &self.held, work: &self.work };
         let result = work(&mut lent, &mut decoder).and_then(|done| lent.settle().map(|()| done));
@@ -153,7 +153,7 @@ impl<E: Evaluation> Shared<E> {
             if open.units_left == 0 { parts.remove(&part) } else { None }
         };
         let Some(OpenPart { states, is_complete, .. }) = finished else { return Ok(()) };
-        let bytes: usize = states.iter().map(State::heap_bytes).sum();
+        let bytes: usize = states.iter().map(Operator::heap_bytes).sum();
         self.with_state(None, |rest, _| Ok(self.evaluation.finish_part(part, states, is_complete, &mut rest.state)?))?;
         let mut held = self.held.lock();
         let left = held.bytes().saturating_sub(bytes as u64);

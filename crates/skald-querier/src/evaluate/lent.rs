@@ -1,6 +1,6 @@
 //! A state borrowed by a job. Adds rows in slices and tracks the state's memory.
 
-use super::state::State;
+use super::operator::Operator;
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::request::work::Work;
@@ -20,7 +20,7 @@ pub(super) struct Lent<'a, S> {
     pub(super) work: &'a Work,
 }
 
-impl<S: State> Lent<'_, S> {
+impl<S: Operator> Lent<'_, S> {
     /// Adds rows in slices, checking for cancellation before each.
     pub(super) fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, QueryError> {
         let mut slices = slices(batch);

@@ -8,8 +8,8 @@ mod filter;
 pub(crate) mod first;
 mod job;
 mod lent;
+pub(crate) mod operator;
 mod read;
-pub(crate) mod state;
 pub(crate) mod thin;
 
 use crate::request::budget::MemoryReservation;

@@ -4,7 +4,7 @@
 //! cancellation every few thousand rows.
 
 use super::job::{LazyBlock, Shared};
-use super::state::{Evaluation, State, Together};
+use super::operator::{Evaluation, Operator, Together};
 use super::{Laziness, Outcome, Reading, filter};
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
@@ -34,7 +34,7 @@ impl Reader {
     /// budget until the request ends.
     ///
     /// A block that cannot be read is left out, with a warning.
-    pub(crate) async fn evaluate<S: State>(
+    pub(crate) async fn evaluate<S: Operator>(
         &self,
         units: Vec<Unit>,
         reading: Reading,

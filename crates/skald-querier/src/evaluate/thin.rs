@@ -3,7 +3,7 @@
 //! Rows are read in query order, in rounds of doubling size, until there are enough timestamps. While waiting for rows that overlap in
 //! time, only one number per entry is buffered.
 
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Outcome, Reading};
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
@@ -31,7 +31,7 @@ pub(crate) async fn thin(
         (rest, round) = (later, round * 2);
         let pipeline = thinning.pipeline();
         let reading = Reading::of(pipeline, Laziness::Whole);
-        let of_states = thinning.clone();
+        let (of_states, empty) = (thinning.clone(), Times(thinning.collector()));
         let (found, outcome) = reader.evaluate(now.to_vec(), reading, move || Times(of_states.collector())).await?;
         all.warnings.extend(outcome.warnings);
         all.stats.add(&outcome.stats);
@@ -40,7 +40,7 @@ pub(crate) async fn thin(
             (Direction::Backward, (_, max)) => max,
         });
         let choose = move || {
-            found.into_iter().for_each(|Times(found)| thinner.add(found));
+            thinner.add(empty.finish_with(found)?);
             thinner.choose(next);
             Ok(thinner)
         };
@@ -52,16 +52,23 @@ pub(crate) async fn thin(
 
 struct Times(TimeCollector);
 
-impl State for Times {
+impl Operator for Times {
+    type Output = TimeCollector;
+
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         Ok(self.0.add_batch(batch, selection))
     }
 
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
+    fn merge(&mut self, other: Self) -> Result<(), EvalError> {
+        self.0.merge(other.0);
+        Ok(())
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) -> TimeCollector {
+        self.0
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.heap_bytes()
     }
 }

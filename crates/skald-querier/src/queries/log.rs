@@ -1,10 +1,11 @@
 //! Log queries.
 
 use crate::evaluate::first;
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use crate::evaluate::thin::thin;
 use crate::evaluate::{Laziness, Outcome, Reading};
 use crate::queries::answer::{Answer, AnswerData};
+use crate::queries::first_entries::FirstEntries;
 use crate::queries::querier::Querier;
 use crate::queries::scan::Scan;
 use crate::request::caller::Caller;
@@ -14,7 +15,7 @@ use crate::request::stats::QueryStats;
 use crate::request::work::Work;
 use crate::sources::unit::{Unit, units};
 use crate::sources::{Sources, StreamSources};
-use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats, Thinning};
+use skald_logql::exec::Thinning;
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::Timestamp;
 use std::sync::Arc;
@@ -24,12 +25,6 @@ const BYTES_PER_STEP: usize = 16;
 /// A query without filters looks at this many objects first, and then at four times as many.
 const OBJECTS_FIRST: usize = 4;
 
-/// A state that keeps the first entries in query direction.
-pub(crate) trait Entries: State {
-    /// Adds the entries of a state that has seen other rows.
-    fn merge(&mut self, other: Self);
-}
-
 /// The entries, with the warnings and stats of reading them.
 type Collected<S> = (S, Vec<String>, QueryStats);
 
@@ -37,12 +32,12 @@ impl Querier {
     pub(crate) async fn log(&self, caller: &Caller, plan: Arc<LogPlan>) -> Result<Answer, QueryError> {
         let profiler = caller.work().profiler();
         profiler.iter().for_each(|profiler| profiler.begin_leaf());
-        let (LogState { collector, .. }, warnings, mut stats) = match plan.thinning() {
-            None => self.read_log(caller, plan.clone(), LogState::of(plan.clone())).await?,
+        let (first, warnings, mut stats) = match plan.thinning() {
+            None => self.read_log(caller, plan.clone(), FirstEntries::of(plan.clone())).await?,
             Some(thinning) => self.read_thinned(caller, &plan, thinning).await?,
         };
-        profiler.iter().for_each(|profiler| profiler.end_leaf(&stats, &QueryStats::default(), collector.profile()));
-        let entries = caller.work().steps(collector.heap_bytes() / BYTES_PER_STEP, move || Ok(collector.finish())).await?;
+        profiler.iter().for_each(|profiler| profiler.end_leaf(&stats, &QueryStats::default(), first.profile()));
+        let entries = caller.work().steps(first.heap_bytes() / BYTES_PER_STEP, move || Ok(first.finish())).await?;
         stats.entries_returned = entries.len() as u64;
         Ok(Answer { data: AnswerData::Entries(entries), warnings, stats })
     }
@@ -53,7 +48,7 @@ impl Querier {
         caller: &Caller,
         plan: &Arc<LogPlan>,
         thinning: &Arc<Thinning>,
-    ) -> Result<Collected<LogState>, QueryError> {
+    ) -> Result<Collected<FirstEntries>, QueryError> {
         let (reader, sources) = (self.reader(caller), self.sources(caller, plan.clone(), plan.range()).await?);
         let (mut units, sources) = in_order(caller.work(), sources, plan.direction()).await?;
         let (times, thinned) = thin(&reader, thinning, &units, plan.direction()).await?;
@@ -62,7 +57,7 @@ impl Querier {
             let (min, max) = unit.time_span();
             plan.wants_between(min, max)
         });
-        let new_state = LogState::of(plan.clone());
+        let new_state = FirstEntries::of(plan.clone());
         let (states, mut outcome) = reader.evaluate(units, reading(&plan), new_state.clone()).await?;
         outcome.warnings.extend(thinned.warnings);
         outcome.stats.add(&thinned.stats);
@@ -71,7 +66,7 @@ impl Querier {
     }
 
     /// Reads the rows of a log query in its direction, until the entries are settled.
-    pub(crate) async fn read_log<S: Entries>(
+    pub(crate) async fn read_log<S: Operator>(
         &self,
         caller: &Caller,
         plan: Arc<LogPlan>,
@@ -87,7 +82,7 @@ impl Querier {
     }
 
     /// If it `cuts`, runs beyond the limit are not read, and the result is `None` if some are needed after all.
-    async fn read_days<S: Entries>(
+    async fn read_days<S: Operator>(
         &self,
         caller: &Caller,
         plan: &Arc<LogPlan>,
@@ -140,13 +135,13 @@ async fn first_sources(work: &Work, scan: &mut Scan<'_>, plan: &Arc<LogPlan>) ->
     Ok(guess.is_none_or(is_within).then_some((sources, last.is_some())))
 }
 
-async fn merged<S: Entries>(work: &Work, mut all: S, states: Vec<S>) -> Result<S, QueryError> {
-    let (steps, of_merge) = (states.iter().map(State::heap_bytes).sum::<usize>() / BYTES_PER_STEP, work.clone());
+async fn merged<S: Operator>(work: &Work, mut all: S, states: Vec<S>) -> Result<S, QueryError> {
+    let (steps, of_merge) = (states.iter().map(Operator::heap_bytes).sum::<usize>() / BYTES_PER_STEP, work.clone());
     let merge = move || {
         let _timer = of_merge.time(Step::Merge);
         for state in states {
             of_merge.check()?;
-            all.merge(state);
+            all.merge(state)?;
         }
         Ok(all)
     };
@@ -174,44 +169,4 @@ fn reading(plan: &LogPlan) -> Reading {
         (true, Direction::Backward) => Laziness::NewestFirst,
     };
     Reading::of(plan.pipeline(), laziness)
-}
-
-struct LogState {
-    collector: LogCollector,
-    forward: bool,
-}
-
-impl LogState {
-    /// A source of empty states.
-    fn of(plan: Arc<LogPlan>) -> impl Fn() -> Self + Clone {
-        move || LogState { collector: plan.collector(), forward: plan.direction() == Direction::Forward }
-    }
-}
-
-impl Entries for LogState {
-    fn merge(&mut self, other: Self) {
-        self.collector.merge(other.collector);
-    }
-}
-
-impl State for LogState {
-    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError> {
-        Ok(self.collector.add_batch(batch, selection, order))
-    }
-
-    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.collector.rows_wanted(batch, selection)
-    }
-
-    fn heap_bytes(&self) -> usize {
-        self.collector.heap_bytes()
-    }
-
-    fn is_settled(&self, min: Timestamp, max: Timestamp) -> bool {
-        self.collector.horizon().is_some_and(|horizon| if self.forward { min > horizon } else { max < horizon })
-    }
-
-    fn is_backward(&self) -> bool {
-        !self.forward
-    }
 }

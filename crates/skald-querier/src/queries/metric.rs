@@ -1,7 +1,7 @@
 //! Metric queries.
 
 use crate::evaluate::counting::Counting;
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
@@ -137,7 +137,7 @@ impl Querier {
         let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
         let counting = Arc::new(counting);
         let (states, outcome) = Spread { querier: self, caller, origin, counting: &counting }.read(units, reading).await?;
-        let bytes = counting.heap_bytes() as usize + states.iter().map(State::heap_bytes).sum::<usize>();
+        let bytes = counting.heap_bytes() as usize + states.iter().map(Operator::heap_bytes).sum::<usize>();
         let work = caller.work().clone();
         let finish = move || {
             let _timer = work.time(Step::Merge);

@@ -3,6 +3,7 @@
 pub(crate) mod answer;
 pub(crate) mod detected_fields;
 pub(crate) mod encode;
+mod first_entries;
 mod log;
 mod metric;
 pub(crate) mod patterns;

@@ -1,7 +1,7 @@
 //! Leaves with the same selector, window and stream policy are counted in one pass: entries are found, fetched and decoded once.
 
 use super::{Planned, TAGS};
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
 use crate::sources::StreamSources;
 use crate::sources::unit::units;
@@ -40,7 +40,7 @@ impl Querier {
         let mut callers = Vec::new();
         for (policy, leaves, slots) in scans.into_values() {
             let caller = self.ruler(tenant, &format!("{TAGS},shared_by={}", leaves.len()), policy);
-            if let Ok(Some(Members(states))) = self.logged(&caller, self.in_turn(&caller, self.scan_together(&caller, leaves))).await {
+            if let Ok(Some(states)) = self.logged(&caller, self.in_turn(&caller, self.scan_together(&caller, leaves))).await {
                 slots.into_iter().zip(states).for_each(|(slot, state)| *slot = state);
                 callers.push(caller);
             }
@@ -49,20 +49,20 @@ impl Querier {
     }
 
     /// `None` if entries may be missing.
-    async fn scan_together(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Members>, QueryError> {
+    async fn scan_together(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Vec<Option<LeafState>>>, QueryError> {
         let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
         work.record().asked("metric", &selector, (range.start, range.end), None);
         let (reading, empty) = (reading(&leaves), Members::of(&leaves));
         let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone() };
         let mut sources = self.sources(caller, Arc::new(wanted), range).await?;
         let (units, sources) = work.steps(StreamSources::steps(&sources.streams), move || Ok((units(&mut sources), sources))).await?;
-        let (states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
+        let (mut states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
         let (warnings, stats) = outcome.joined(sources);
         work.record().answered(&stats, warnings.len());
         if !warnings.is_empty() || !stats.is_complete() {
             return Ok(None);
         }
-        work.on_pool(move || Ok(Some(states.into_iter().reduce(Members::merged).unwrap_or(empty)))).await
+        work.on_pool(move || Ok(Some(states.pop().unwrap_or(empty).finish_with(states)?))).await
     }
 }
 
@@ -118,14 +118,11 @@ impl Members {
     fn of(leaves: &[Arc<RangeLeaf>]) -> Self {
         Members(leaves.iter().map(|leaf| Some(LeafState::new(leaf.clone()))).collect())
     }
-
-    fn merged(self, other: Members) -> Members {
-        let pairs = self.0.into_iter().zip(other.0).map(|(one, two)| one.zip(two));
-        Members(pairs.map(|pair| pair.and_then(|(mut one, two)| one.merge(two).ok().map(|()| one))).collect())
-    }
 }
 
-impl State for Members {
+impl Operator for Members {
+    type Output = Vec<Option<LeafState>>;
+
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         let mut most = Stats::default();
         for member in &mut self.0 {
@@ -138,11 +135,18 @@ impl State for Members {
         Ok(most)
     }
 
-    fn heap_bytes(&self) -> usize {
-        self.0.iter().flatten().map(LeafState::heap_bytes).sum()
+    fn merge(&mut self, other: Self) -> Result<(), EvalError> {
+        for (member, other) in self.0.iter_mut().zip(other.0) {
+            *member = member.take().zip(other).and_then(|(mut one, two)| one.merge(two).ok().map(|()| one));
+        }
+        Ok(())
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) -> Vec<Option<LeafState>> {
+        self.0
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.iter().flatten().map(LeafState::heap_bytes).sum()
     }
 }

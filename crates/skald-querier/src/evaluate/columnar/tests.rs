@@ -99,7 +99,9 @@ async fn answers_from_columns_from_text_and_from_memory_are_equal() {
 /// Counts the line bytes passed to the stages.
 struct Given(LogCollector, usize);
 
-impl super::State for Given {
+impl super::Operator for Given {
+    type Output = ();
+
     fn add(&mut self, batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         self.1 += batch.reduced.map(|reduced| reduced.distinct).or(batch.lines).map_or(0, |lines| lines.bytes.len());
         Ok(Stats::default())
@@ -109,12 +111,14 @@ impl super::State for Given {
         self.0.rows_wanted(batch, selection)
     }
 
-    fn heap_bytes(&self) -> usize {
-        0
+    fn merge(&mut self, _other: Self) -> Result<(), EvalError> {
+        Ok(())
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) {}
+
+    fn heap_bytes(&self) -> usize {
+        0
     }
 }
 

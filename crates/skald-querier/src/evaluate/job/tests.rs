@@ -1,5 +1,5 @@
 use super::super::lent::{SLICE_BYTES, SLICE_ROWS, part, slices};
-use super::super::state::Together;
+use super::super::operator::Together;
 use super::*;
 use crate::request::caller::QueryTags;
 use crate::request::work::tests::work;
@@ -13,21 +13,25 @@ use std::time::Duration;
 
 struct Holds(usize);
 
-impl State for Holds {
+impl Operator for Holds {
+    type Output = ();
+
     fn add(&mut self, _batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         Ok(Stats::default())
     }
 
+    fn merge(&mut self, _other: Self) -> Result<(), EvalError> {
+        Ok(())
+    }
+
+    fn finish(self) {}
+
     fn heap_bytes(&self) -> usize {
         self.0
     }
-
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
-    }
 }
 
-fn shared_by<S: State, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
+fn shared_by<S: Operator, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
     let needs = RequiredColumns { lines: LineNeed::None, columns: skald_logql::exec::Columns::All };
     let reading = Reading { needs, probe: Probe::All(Vec::new()), reduction: Reduction::None, laziness: Laziness::Whole };
     Shared::new(Arc::new(Together(new_state)), &[], reading, work, Outcome::default())
@@ -52,19 +56,23 @@ fn what_states_let_go_of_is_no_longer_held_and_what_is_too_much_fails() {
 /// Cancels the work after the first rows.
 struct Abandoned(Work, usize);
 
-impl State for Abandoned {
+impl Operator for Abandoned {
+    type Output = ();
+
     fn add(&mut self, batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         self.0.cancel();
         self.1 += batch.len();
         Ok(Stats::default())
     }
 
-    fn heap_bytes(&self) -> usize {
-        0
+    fn merge(&mut self, _other: Self) -> Result<(), EvalError> {
+        Ok(())
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) {}
+
+    fn heap_bytes(&self) -> usize {
+        0
     }
 }
 
@@ -104,7 +112,9 @@ struct Seen {
     can_match: bool,
 }
 
-impl State for Seen {
+impl Operator for Seen {
+    type Output = ();
+
     fn add(&mut self, batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         self.bytes += batch.lines.map_or(0, |lines| lines.bytes.len());
         Ok(Stats { rows: batch.len() as u64, ..Stats::default() })
@@ -114,12 +124,14 @@ impl State for Seen {
         if self.can_match { Selection::All } else { Selection::Rows(Vec::new()) }
     }
 
-    fn heap_bytes(&self) -> usize {
-        0
+    fn merge(&mut self, _other: Self) -> Result<(), EvalError> {
+        Ok(())
     }
 
-    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
-        false
+    fn finish(self) {}
+
+    fn heap_bytes(&self) -> usize {
+        0
     }
 }
 

@@ -14,12 +14,14 @@ mod learn;
 mod line;
 mod render;
 mod sample;
+mod sampling;
+mod selected;
 mod templates;
 #[cfg(test)]
 mod tests;
 mod tokens;
 
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::querier::Querier;
 use crate::request::caller::Caller;
@@ -27,8 +29,9 @@ use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use crate::sources::unit::{Unit, units};
-use count::{Buckets, Counting, Sampling};
+use count::{Buckets, Counting, Counts};
 use sample::Sample;
+use sampling::Sampling;
 use skald_logql::ast::{Expr, LogExpr};
 use skald_logql::exec::Columns;
 use skald_logql::plan::{Direction, LogPlan, Params as PlanParams};
@@ -152,11 +155,9 @@ impl Querier {
                 let (plan, templates) = (plan.clone(), templates.clone());
                 move || Counting::new(plan.clone(), templates.clone(), buckets, Sample::new(MISSED_LINES, MISSED_MEMORY))
             };
-            let mut counting = new_state();
-            let states = self.read(caller, &plan, units.clone(), new_state, read).await?;
-            states.into_iter().for_each(|state| counting.merge(state));
-            let (missed, sample) = (counting.missed, counting.take_sample());
-            let answer = finish(&templates, counting, buckets, shown);
+            let (counts, sample) = self.read(caller, &plan, units.clone(), new_state, read).await?;
+            let missed = counts.missed;
+            let answer = finish(&templates, counts, buckets, shown);
             if rounds.len() == ROUNDS_MAX || missed < shown.lines_min {
                 return Ok(answer);
             }
@@ -187,25 +188,21 @@ impl Querier {
             let plan = plan.clone();
             move || Sampling::new(plan.clone(), Sample::new(SAMPLE_LINES, SAMPLE_MEMORY))
         };
-        let states = self.read(caller, plan, units, new_state, read).await?;
-        let mut all = Sample::new(SAMPLE_LINES, SAMPLE_MEMORY);
-        states.into_iter().for_each(|state| all.merge(state.sample));
-        Ok(all)
+        self.read(caller, plan, units, new_state, read).await
     }
 
-    async fn read<S: State>(
+    async fn read<S: Operator>(
         &self,
         caller: &Caller,
         plan: &LogPlan,
         units: Vec<Unit>,
         new_state: impl Fn() -> S + Send + Sync + 'static,
         read: &mut Read,
-    ) -> Result<Vec<S>, QueryError> {
-        let pipeline = plan.pipeline();
-        let reading = Reading::of(pipeline, Laziness::Whole);
+    ) -> Result<S::Output, QueryError> {
+        let (reading, empty) = (Reading::of(plan.pipeline(), Laziness::Whole), new_state());
         let (states, outcome) = self.reader(caller).evaluate(units, reading, new_state).await?;
         read.add(outcome.warnings, &outcome.stats);
-        Ok(states)
+        Ok(empty.finish_with(states)?)
     }
 
     async fn learn(&self, caller: &Caller, sample: Sample) -> Result<Vec<Template>, QueryError> {
@@ -277,12 +274,12 @@ fn streams_of(unit: &Unit) -> impl Iterator<Item = u64> {
     one.into_iter().chain(several.iter().map(|run| &run.labels)).map(|labels| labels.fingerprint().0)
 }
 
-fn finish(templates: &Templates, counting: Counting, buckets: Buckets, shown: Shown) -> Patterns {
+fn finish(templates: &Templates, counts: Counts, buckets: Buckets, shown: Shown) -> Patterns {
     let mut by_pattern: BTreeMap<u32, Vec<(u32, u64)>> = BTreeMap::new();
-    for ((pattern, bucket), count) in counting.counts {
+    for ((pattern, bucket), count) in counts.by_pattern {
         by_pattern.entry(pattern).or_default().push((bucket, count));
     }
-    let (mut patterns, mut rest) = (Vec::new(), counting.missed);
+    let (mut patterns, mut rest) = (Vec::new(), counts.missed);
     for (number, mut samples) in by_pattern {
         let lines = samples.iter().map(|(_, count)| count).sum();
         if lines < shown.lines_min {

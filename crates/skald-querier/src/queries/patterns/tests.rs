@@ -1,9 +1,10 @@
-use super::count::{Buckets, Counting, Sampling};
+use super::count::{Buckets, Counting};
 use super::learn::learn;
 use super::sample::{Sample, Sampled};
+use super::sampling::Sampling;
 use super::templates::Templates;
 use super::tokens::Tokens;
-use crate::evaluate::state::State;
+use crate::evaluate::operator::Operator;
 use proptest::prelude::*;
 use skald_logql::ast::Expr;
 use skald_logql::exec::{Batch, LinePattern, Selection};
@@ -177,7 +178,7 @@ fn counts_are_the_same_however_the_lines_are_split() {
             sampling.add(&Batch::new(&labels, rows), &Selection::All, (1, first)).expect("nothing fails");
             first += rows.len() as u64;
         }
-        let templates = Arc::new(Templates::new(&[learn(&sampling.sample.into_lines())]));
+        let templates = Arc::new(Templates::new(&[learn(&sampling.finish().into_lines())]));
         let new = || {
             Counting::new(plan.clone(), templates.clone(), Buckets::new(Timestamp::from_secs(100), 10_000_000_000), Sample::new(8, 1 << 20))
         };
@@ -185,9 +186,9 @@ fn counts_are_the_same_however_the_lines_are_split() {
         for rows in &batches {
             let mut part = new();
             part.add(&Batch::new(&labels, rows), &Selection::All, (1, 0)).expect("nothing fails");
-            all.merge(part);
+            all.merge(part).expect("nothing fails");
         }
-        super::finish(&templates, all, Buckets::new(Timestamp::from_secs(100), 10_000_000_000), super::Shown::DEFAULT)
+        super::finish(&templates, all.finish().0, Buckets::new(Timestamp::from_secs(100), 10_000_000_000), super::Shown::DEFAULT)
     };
     let (whole, parts) = (take(600), take(25));
     assert_eq!((&whole.patterns, whole.rest), (&parts.patterns, parts.rest));

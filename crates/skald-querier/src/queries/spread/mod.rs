@@ -6,7 +6,7 @@
 mod serve;
 
 use crate::evaluate::counting::{Counting, MetricState};
-use crate::evaluate::state::{Evaluation, State};
+use crate::evaluate::operator::{Evaluation, Operator};
 use crate::evaluate::{Outcome, Reading};
 use crate::queries::querier::Querier;
 use crate::request::budget::MemoryReservation;

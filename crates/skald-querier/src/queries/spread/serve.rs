@@ -1,7 +1,7 @@
 //! Counts a fragment for another querier.
 
 use crate::evaluate::counting::MetricState;
-use crate::evaluate::state::Together;
+use crate::evaluate::operator::Together;
 use crate::evaluate::{Laziness, Outcome, Reading};
 use crate::queries::querier::Querier;
 use crate::request::caller::QueryTags;

@@ -1,8 +1,7 @@
 //! A tail's history: the newest existing entries that match its query.
 
 use super::entry::{EntryId, Renderer, TailEntry};
-use crate::evaluate::state::State;
-use crate::queries::log::Entries;
+use crate::evaluate::operator::Operator;
 use skald_logql::exec::{Batch, EvalError, Scratch, Selection, Stats};
 use skald_logql::plan::Direction;
 use skald_model::{TimeRange, Timestamp};
@@ -54,14 +53,6 @@ impl History {
         History { renderer, range, limit, kept: BinaryHeap::new(), bytes: 0, scratch: Scratch::default() }
     }
 
-    /// The entries, oldest first.
-    pub(super) fn finish(self) -> Vec<TailEntry> {
-        // The heap is reversed, so it sorts newest first.
-        let mut entries: Vec<TailEntry> = self.kept.into_sorted_vec().into_iter().map(|Reverse(ranked)| ranked.entry).collect();
-        entries.reverse();
-        entries
-    }
-
     fn has_no_place(&self, rank: &(Timestamp, u64, (u64, u64))) -> bool {
         self.kept.len() >= self.limit && self.kept.peek().is_none_or(|Reverse(oldest)| oldest.rank >= *rank)
     }
@@ -85,13 +76,10 @@ impl History {
     }
 }
 
-impl Entries for History {
-    fn merge(&mut self, other: History) {
-        other.kept.into_iter().for_each(|Reverse(ranked)| self.push(ranked));
-    }
-}
+impl Operator for History {
+    /// Oldest first.
+    type Output = Vec<TailEntry>;
 
-impl State for History {
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError> {
         let (renderer, mut scratch) = (self.renderer.clone(), std::mem::take(&mut self.scratch));
         let (range, horizon) = (self.range, self.horizon());
@@ -113,6 +101,16 @@ impl State for History {
         });
         self.scratch = scratch;
         Ok(stats)
+    }
+
+    fn merge(&mut self, other: Self) -> Result<(), EvalError> {
+        other.kept.into_iter().for_each(|Reverse(ranked)| self.push(ranked));
+        Ok(())
+    }
+
+    fn finish(self) -> Vec<TailEntry> {
+        // The heap is reversed, so it sorts newest first.
+        self.kept.into_sorted_vec().into_iter().rev().map(|Reverse(ranked)| ranked.entry).collect()
     }
 
     fn heap_bytes(&self) -> usize {

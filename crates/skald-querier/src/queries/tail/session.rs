@@ -5,6 +5,7 @@ use super::history::{History, ids};
 use super::live::{self, Arrived, Live};
 use super::merge::Merger;
 use super::outbox::Outbox;
+use crate::evaluate::operator::Operator;
 use crate::queries::querier::Querier;
 use crate::request::caller::Caller;
 use crate::request::checks;

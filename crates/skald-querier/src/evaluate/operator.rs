@@ -1,0 +1,81 @@
+//! The trait through which every kind of query takes its rows.
+
+use crate::sources::unit::Unit;
+use skald_logql::exec::{Batch, EvalError, Selection, Stats};
+use skald_model::Timestamp;
+
+/// Turns batches of rows into a result: the first entries, counts, a sample.
+///
+/// An evaluation makes a **state**, a value of this type, for each thread that it keeps busy, and adds every batch to one of them, in no
+/// order. The states are then merged into one, which is finished. The output must not depend on the order of batches, or on which state
+/// got which. Duplicates and deleted rows are never selected, but rows outside the query's range may be.
+pub(crate) trait Operator: Sized + Send + 'static {
+    type Output;
+
+    /// Takes the selected rows of a batch. `order` is the place of its source and of its first row there, which orders the entries that a
+    /// stream has at one time as they arrived.
+    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
+
+    /// Takes over a state of the same evaluation.
+    fn merge(&mut self, other: Self) -> Result<(), EvalError>;
+
+    fn finish(self) -> Self::Output;
+
+    /// The memory to charge to the query for this state.
+    fn heap_bytes(&self) -> usize;
+
+    /// Narrows `selection` as far as possible without the full lines. Only these rows are decoded.
+    fn rows_wanted(&self, _batch: &Batch<'_>, selection: &Selection) -> Selection {
+        selection.clone()
+    }
+
+    /// Whether entries between `min` and `max` can no longer change the output. They are not read then.
+    fn is_settled(&self, _min: Timestamp, _max: Timestamp) -> bool {
+        false
+    }
+
+    /// Whether it is better to add the newest rows first.
+    fn is_backward(&self) -> bool {
+        false
+    }
+
+    /// Merges `others` into this state, and finishes it.
+    fn finish_with(mut self, others: Vec<Self>) -> Result<Self::Output, EvalError> {
+        others.into_iter().try_for_each(|other| self.merge(other))?;
+        Ok(self.finish())
+    }
+}
+
+/// Groups units into parts.
+///
+/// Each part has its own states, which are handed over when its last unit is done. Parts usually finish one after another. Units without a
+/// part share their states until the end.
+pub(crate) trait Evaluation: Send + Sync + 'static {
+    type State: Operator;
+
+    fn part(&self, unit: &Unit) -> Option<usize>;
+
+    fn new_state(&self, part: Option<usize>) -> Self::State;
+
+    /// Receives a finished part's states. `is_complete` is false if one of its units was unreadable. `rest` belongs to no part.
+    fn finish_part(&self, part: usize, states: Vec<Self::State>, is_complete: bool, rest: &mut Self::State) -> Result<(), EvalError>;
+}
+
+/// An evaluation without parts.
+pub(crate) struct Together<F>(pub(crate) F);
+
+impl<S: Operator, F: Fn() -> S + Send + Sync + 'static> Evaluation for Together<F> {
+    type State = S;
+
+    fn part(&self, _unit: &Unit) -> Option<usize> {
+        None
+    }
+
+    fn new_state(&self, _part: Option<usize>) -> S {
+        (self.0)()
+    }
+
+    fn finish_part(&self, _part: usize, _states: Vec<S>, _is_complete: bool, _rest: &mut S) -> Result<(), EvalError> {
+        Ok(())
+    }
+}
