@@ -6,7 +6,7 @@
 //!   happens in between. Duplicates across sources are found by timestamp, then by content (`overlap`).
 //! - `evaluate`: takes counts from object directories where possible, skips blocks that a filter rules out, and evaluates the rest on the
 //!   CPU pool with the pure engine in `skald-logql`.
-//! - `queries`: each kind of query from request to response, including live tails.
+//! - `queries`: each kind of query from request to response, including exports and live tails.
 //! - `http`: the routes.
 //! - `rules`: the ruler's queries.
 //!

@@ -84,6 +84,7 @@ table! {
 
         QUERY_RANGE:           Tenant(Read),          Query,  GET POST    ["/loki/api/v1/query_range"];
         QUERY:                 Tenant(Read),          Query,  GET POST    ["/loki/api/v1/query"];
+        EXPORT:                Tenant(Read),          Query,  GET POST    ["/loki/api/v1/export"];
         LEGACY_QUERY:          Tenant(Read),          Query,  GET POST    ["/api/prom/query"];
         LABELS:                Tenant(Read),          Query,  GET POST    ["/loki/api/v1/labels", "/loki/api/v1/label", "/api/prom/label"];
         LABEL_VALUES:          Tenant(Read),          Query,  GET POST    ["/loki/api/v1/label/{name}/values", "/api/prom/label/{name}/values"];

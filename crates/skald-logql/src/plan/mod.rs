@@ -89,7 +89,7 @@ pub fn plan(expr: &Expr, params: &Params) -> Result<Plan, PlanError> {
 
 impl Params {
     /// A log query's half-open range. If `start` equals `end`, it contains that one instant.
-    pub(crate) fn log_range(&self) -> TimeRange {
+    pub fn log_range(&self) -> TimeRange {
         let end = if self.start == self.end { Timestamp(self.end.0.saturating_add(1)) } else { self.end };
         TimeRange::new(self.start, end)
     }

@@ -2,6 +2,7 @@
 
 mod detected;
 mod explain;
+mod export;
 mod format;
 mod legacy;
 mod limits;
@@ -35,6 +36,10 @@ const FORM_BYTES_MAX: usize = 10 << 20;
 /// An unsupported response format. Clients that ask for any other format get JSON.
 const PARQUET: &[u8] = b"application/vnd.apache.parquet";
 const JSON: &str = "application/json; charset=UTF-8";
+/// Why a tail or an export ends at shutdown.
+const STOPPING: &str = "the server is shutting down";
+/// Why a tail or an export ends when a credential or a grant has ended or narrowed.
+const REVOKED: &str = "your access has ended or changed";
 
 impl Querier {
     /// The routes of the query API.
@@ -57,6 +62,7 @@ impl Querier {
             .on(&route::TENANT_LIMITS, limits::tenant)
             .on(&route::FORMAT_QUERY, format::format_query)
             .layer(from_fn_with_state(self.clone(), observe))
+            .on(&route::EXPORT, export::export)
             .layer(CompressionLayer::new().gzip(true))
             .on(&route::TAIL, tail::tail)
             .on(&route::LEGACY_TAIL, tail::legacy)
@@ -95,14 +101,7 @@ impl IntoResponse for Refused {
         let (status, text) = match self {
             Refused::Tenancy(error) => (error.status(), error.body()),
             Refused::Restricted(why) => (StatusCode::FORBIDDEN, why.to_owned()),
-            Refused::Query(error) => {
-                let status = http_status(error.kind());
-                let text = match error.kind() {
-                    ErrorKind::Internal | ErrorKind::Corrupt | ErrorKind::Unavailable => chain(&error),
-                    _ => error.to_string(),
-                };
-                (status, text)
-            }
+            Refused::Query(error) => (http_status(error.kind()), text_of(&error)),
         };
         let mut response = (status, text.clone()).into_response();
         response.extensions_mut().insert(Why(text));
@@ -111,6 +110,15 @@ impl IntoResponse for Refused {
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
         response
+    }
+}
+
+/// The error message for the client.
+fn text_of(error: &QueryError) -> String {
+    match error.kind() {
+        ErrorKind::Internal | ErrorKind::Corrupt => chain(error),
+        ErrorKind::Unavailable if !matches!(error, QueryError::IngestersGone) => chain(error),
+        _ => error.to_string(),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::encode;
 use crate::queries::querier::Querier;
 use crate::request::caller::Caller;
-use crate::request::params::{Params, check_order};
+use crate::request::params::{ParamError, Params, check_order};
 use crate::request::query::QueryRequest;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
@@ -29,7 +29,11 @@ pub(super) async fn query_range(State(querier): State<Querier>, request: Request
         step: Some(params.step(start, end)?),
         interval: params.interval()?,
     };
-    answer(&querier, &caller, request, &params, &headers).await
+    match params.cursor()? {
+        None => answer(&querier, &caller, request, &params, &headers).await,
+        Some(_) if params.explain()? => Err(ParamError("explain cannot be combined with cursor".to_owned()).into()),
+        Some(from) => Ok(json(querier.page(&caller, request, from, encoding_flags(&headers)).await?)),
+    }
 }
 
 pub(super) async fn query(State(querier): State<Querier>, request: Request) -> Result<Response, Refused> {

@@ -1,4 +1,4 @@
-//! Logs one line and updates the metrics when a request or tail ends. For slow or failed queries, the line shows where the time went.
+//! Logs one line and updates the metrics when a request, tail or export ends. For slow or failed queries, the line shows where the time went.
 
 use crate::metrics::{EndedQuery, OfKind};
 use crate::queries::querier::Querier;
@@ -137,10 +137,10 @@ impl Ending {
         }
     }
 
-    /// Whether the request had a server error or was slow. Tails never count as slow.
+    /// Whether the request had a server error or was slow. Tails and exports never count as slow.
     fn is_remarkable(&self, known: &QueryDetails, took: Duration) -> bool {
         let slow = self.querier.config().querier.log_queries_longer_than;
-        self.status >= 500 || (!slow.is_zero() && took > slow && known.kind != Some("tail"))
+        self.status >= 500 || (!slow.is_zero() && took > slow && !matches!(known.kind, Some("tail" | "export")))
     }
 
     fn log(&self, known: &QueryDetails, took: Duration) {

@@ -1,7 +1,7 @@
 //! Live tails over websockets.
 
 use super::query::encoding_flags;
-use super::{ReadRequest, Refused, asked};
+use super::{REVOKED, ReadRequest, Refused, STOPPING, asked, text_of};
 use crate::http::query_log::Ending;
 use crate::queries::encode;
 use crate::queries::querier::Querier;
@@ -15,7 +15,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
-use skald_model::ErrorKind;
 use skald_model::seam::{Clock, within};
 use skald_runtime::tenancy::TenancyError;
 use skald_runtime::{Permit, chain};
@@ -30,10 +29,6 @@ const CLOSE_WAIT: Duration = Duration::from_secs(2);
 const FRAME_BYTES_MAX: usize = 64 << 10;
 /// Longest reason that a close frame holds.
 const REASON_BYTES_MAX: usize = 123;
-/// The close reason at shutdown.
-const STOPPING: &str = "the server is shutting down";
-/// The close reason when a credential or a grant has ended or narrowed.
-const REVOKED: &str = "your access has ended or changed";
 
 pub(super) async fn tail(State(querier): State<Querier>, request: Request) -> Response {
     upgrade(querier, request, false).await
@@ -159,15 +154,6 @@ async fn say_goodbye(end: End, writer: &mut Writer<'_>, frames: &mut SplitStream
     // The client may already have disconnected.
     let _ = writer.sink.send(Frame::Close(Some(frame))).await;
     until_left(frames).await;
-}
-
-/// The error message for the client.
-fn text_of(error: &QueryError) -> String {
-    match error.kind() {
-        ErrorKind::Internal | ErrorKind::Corrupt => chain(error),
-        ErrorKind::Unavailable if !matches!(error, QueryError::IngestersGone) => chain(error),
-        _ => error.to_string(),
-    }
 }
 
 fn close_frame(code: u16, reason: &str) -> CloseFrame {

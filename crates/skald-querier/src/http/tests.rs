@@ -1,4 +1,6 @@
 mod bounds;
+mod cursors;
+mod exports;
 mod policies;
 mod query_log;
 mod tails;
@@ -28,6 +30,10 @@ impl Replied {
 
     fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.bytes).expect("JSON")
+    }
+
+    fn records(&self) -> Vec<serde_json::Value> {
+        self.text().lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
     }
 
     fn header(&self, name: &str) -> &str {
@@ -196,6 +202,7 @@ async fn answers_are_compressed_with_gzip_for_those_who_ask() {
     for path in [
         format!("/loki/api/v1/query_range?query={query}&"),
         format!("/loki/api/v1/query?query={}&", escaped("vector(1)")),
+        format!("/loki/api/v1/export?query={query}&"),
         "/loki/api/v1/labels?".to_owned(),
         "/loki/api/v1/label/app/values?".to_owned(),
         "/loki/api/v1/series?".to_owned(),

@@ -10,13 +10,16 @@ pub struct Answer {
     pub stats: QueryStats,
 }
 
+/// Records an answer's statistics for the query log, and returns those that the caller may see.
+pub(crate) fn recorded(caller: &Caller, stats: QueryStats, warnings: &[String]) -> QueryStats {
+    caller.work().record().answered(&stats, warnings.len());
+    if caller.is_restricted() { stats.without_work() } else { stats }
+}
+
 impl Answer {
-    /// Records the statistics for the query log, and leaves in the answer those that the caller may see.
+    /// Leaves the [`recorded`] statistics in the answer.
     pub(crate) fn record_for(&mut self, caller: &Caller) {
-        caller.work().record().answered(&self.stats, self.warnings.len());
-        if caller.is_restricted() {
-            self.stats = self.stats.without_work();
-        }
+        self.stats = recorded(caller, std::mem::take(&mut self.stats), &self.warnings);
     }
 
     /// Truncates the result to `max` series, with a warning if any are dropped.

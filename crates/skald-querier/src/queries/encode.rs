@@ -26,12 +26,7 @@ pub fn streams(
     let size: usize = streams.iter().flat_map(|s| &s.entries).map(|entry| entry.line.len() + 48).sum();
     let mut growing = Growing::new(work, size + 4096)?;
     let mut out = Vec::with_capacity(size + 4096);
-    open(&mut out, "streams", warnings);
-    if !flags.is_empty() {
-        out.extend_from_slice(b",\"encodingFlags\":");
-        list(&mut out, flags, |out, flag| text(out, flag.as_bytes(), Html::Keep));
-    }
-    out.extend_from_slice(b",\"result\":");
+    open_streams(&mut out, flags, warnings);
     checked_list(&mut out, streams, |out, stream| {
         out.extend_from_slice(b"{\"stream\":");
         label_set(out, &stream.labels);
@@ -50,24 +45,24 @@ pub fn streams(
 }
 
 /// Tracks a response while it is encoded: charges its memory and checks for cancellation.
-struct Growing<'a> {
+pub(super) struct Growing<'a> {
     work: &'a Work,
     held: MemoryReservation,
 }
 
 impl<'a> Growing<'a> {
-    fn new(work: &'a Work, capacity: usize) -> Result<Self, QueryError> {
+    pub(super) fn new(work: &'a Work, capacity: usize) -> Result<Self, QueryError> {
         Ok(Growing { work, held: work.budget().hold(capacity as u64)? })
     }
 
-    fn check(&mut self, out: &Vec<u8>) -> Result<(), QueryError> {
+    pub(super) fn check(&mut self, out: &Vec<u8>) -> Result<(), QueryError> {
         if out.capacity() as u64 > self.held.bytes() {
             self.held.resize(out.capacity() as u64)?;
         }
         self.work.check()
     }
 
-    fn finish(mut self, out: Vec<u8>) -> Result<Encoded, QueryError> {
+    pub(super) fn finish(mut self, out: Vec<u8>) -> Result<Encoded, QueryError> {
         self.check(&out)?;
         Ok(Encoded { bytes: out, _held: self.held })
     }
@@ -261,13 +256,23 @@ fn open(out: &mut Vec<u8>, result_type: &str, warnings: &[String]) {
     let _ = write!(out, ",\"data\":{{\"resultType\":\"{result_type}\"");
 }
 
-fn close(out: &mut Vec<u8>, stats: &QueryStats) {
+/// Writes the answer to a log query up to its list of streams.
+pub(super) fn open_streams(out: &mut Vec<u8>, flags: &[String], warnings: &[String]) {
+    open(out, "streams", warnings);
+    if !flags.is_empty() {
+        out.extend_from_slice(b",\"encodingFlags\":");
+        list(out, flags, |out, flag| text(out, flag.as_bytes(), Html::Keep));
+    }
+    out.extend_from_slice(b",\"result\":");
+}
+
+pub(super) fn close(out: &mut Vec<u8>, stats: &QueryStats) {
     out.extend_from_slice(b",\"stats\":");
     stats.write_json(out);
     out.extend_from_slice(b"}}");
 }
 
-fn list<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: impl FnMut(&mut Vec<u8>, T)) {
+pub(super) fn list<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: impl FnMut(&mut Vec<u8>, T)) {
     out.push(b'[');
     for (i, item) in items.into_iter().enumerate() {
         if i > 0 {
@@ -278,7 +283,7 @@ fn list<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: imp
     out.push(b']');
 }
 
-fn checked_list<T>(
+pub(super) fn checked_list<T>(
     out: &mut Vec<u8>,
     items: impl IntoIterator<Item = T>,
     mut write: impl FnMut(&mut Vec<u8>, T) -> Result<(), QueryError>,
@@ -298,15 +303,15 @@ fn label_set(out: &mut Vec<u8>, labels: &LabelSet) {
     object(out, labels.iter());
 }
 
-fn object<'a>(out: &mut Vec<u8>, pairs: impl Iterator<Item = (&'a str, &'a str)>) {
+pub(super) fn object<T: AsRef<[u8]>>(out: &mut Vec<u8>, pairs: impl Iterator<Item = (T, T)>) {
     out.push(b'{');
     for (i, (name, value)) in pairs.enumerate() {
         if i > 0 {
             out.push(b',');
         }
-        text(out, name.as_bytes(), Html::Keep);
+        text(out, name.as_ref(), Html::Keep);
         out.push(b':');
-        text(out, value.as_bytes(), Html::Keep);
+        text(out, value.as_ref(), Html::Keep);
     }
     out.push(b'}');
 }
@@ -350,13 +355,13 @@ pub(crate) fn rfc3339(at: Timestamp) -> jiff::Timestamp {
 
 /// Whether `<`, `>` and `&` are escaped: in lines they are, in labels they are not.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Html {
+pub(super) enum Html {
     Escape,
     Keep,
 }
 
 /// A JSON string; bytes that are not UTF-8 become U+FFFD.
-fn text(out: &mut Vec<u8>, bytes: &[u8], html: Html) {
+pub(super) fn text(out: &mut Vec<u8>, bytes: &[u8], html: Html) {
     out.push(b'"');
     for chunk in bytes.utf8_chunks() {
         escape(out, chunk.valid(), html);

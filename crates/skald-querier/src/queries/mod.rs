@@ -3,9 +3,11 @@
 pub(crate) mod answer;
 pub(crate) mod detected_fields;
 pub(crate) mod encode;
+pub(crate) mod export;
 mod first_entries;
 mod log;
 mod metric;
+mod page;
 pub(crate) mod patterns;
 pub(crate) mod querier;
 mod query;

@@ -1,6 +1,7 @@
 //! The querier: takes a checked request, gathers sources, evaluates, merges.
 
 use crate::metrics::Metrics;
+use crate::queries::export::Exports;
 use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
 use crate::request::budget::MemoryPool;
@@ -61,6 +62,7 @@ struct Inner {
     /// Limits how many fragments are evaluated concurrently for other queriers.
     fragment_places: Semaphore,
     tails: Tails,
+    exports: Exports,
     cache: Arc<ResultCache>,
     overlaps: Arc<KnownOverlaps>,
     metrics: Metrics,
@@ -86,6 +88,7 @@ impl Querier {
             limits,
             clock: seams.clock,
             tails: Tails::new(config.server.http_listen_conn_limit, metrics.tail_active.clone()),
+            exports: Exports::new(&config),
             fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.querier.result_cache_size.0, metrics.clone())),
@@ -159,6 +162,10 @@ impl Querier {
 
     pub(crate) fn tails(&self) -> &Tails {
         &self.inner.tails
+    }
+
+    pub(crate) fn exports(&self) -> &Exports {
+        &self.inner.exports
     }
 
     pub(crate) fn cache(&self) -> &Arc<ResultCache> {

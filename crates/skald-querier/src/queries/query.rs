@@ -6,6 +6,7 @@ use crate::request::caller::Caller;
 use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
+use crate::request::stats::QueryStats;
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites, is_quick, plan};
 use skald_model::Timestamp;
@@ -38,12 +39,7 @@ impl Querier {
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
             let queue_time = self.monotonic() - started;
-            let missed = self.misses();
-            let mut answer = self.answer(caller, &text, &params).await?;
-            if answer.stats.unreadable > 0 && self.misses() > missed {
-                // An object was merged or uploaded meanwhile, or its ingester died. Its entries are elsewhere now.
-                answer = self.answer(caller, &text, &params).await?;
-            }
+            let mut answer = self.again_if_moved(|| self.answer(caller, &text, &params), |answer| &answer.stats).await?;
             answer.cut_series(caller.limits().max_query_series);
             answer.stats.queue_time = queue_time;
             answer.stats.exec_time = self.monotonic() - started;
@@ -70,9 +66,32 @@ impl Querier {
         Ok(params)
     }
 
+    /// Reads once more if data was unreadable because an object was merged or uploaded meanwhile, or its ingester died. Its entries are
+    /// elsewhere then.
+    pub(super) async fn again_if_moved<T, F: Future<Output = Result<T, QueryError>>>(
+        &self,
+        read: impl Fn() -> F,
+        stats: fn(&T) -> &QueryStats,
+    ) -> Result<T, QueryError> {
+        let missed = self.misses();
+        let found = read().await?;
+        if stats(&found).unreadable == 0 || self.misses() == missed {
+            return Ok(found);
+        }
+        drop(found);
+        read().await
+    }
+
     async fn answer(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Answer, QueryError> {
         let PlanParams { start, end, step, now, max_series, .. } = *params;
         let query = FragmentQuery { text: text.to_owned(), start, end, step, now, max_series: max_series as u64 };
+        match self.plan(caller, text, params).await? {
+            Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
+            Plan::Metric(plan) => self.metric(caller, plan, Vec::new(), Some(&query)).await,
+        }
+    }
+
+    pub(super) async fn plan(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Plan, QueryError> {
         let quick = (text.len() <= QUICK_TEXT_MAX).then(|| skald_logql::parse(text)).transpose()?.filter(is_quick);
         let steps = if quick.is_some() { text.len() } else { usize::MAX };
         let (work, text, params) = (caller.work().clone(), text.to_owned(), params.clone());
@@ -84,10 +103,7 @@ impl Querier {
             }
             Ok(plan)
         };
-        match caller.work().steps(steps, make).await? {
-            Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
-            Plan::Metric(plan) => self.metric(caller, plan, Vec::new(), Some(&query)).await,
-        }
+        caller.work().steps(steps, make).await
     }
 }
 

@@ -82,6 +82,11 @@ impl Caller {
         self
     }
 
+    /// The same caller with [renewed](Work::renewed) work.
+    pub(crate) fn renewed(&self) -> Self {
+        Caller { work: self.work.renewed(), ..self.clone() }
+    }
+
     pub(crate) fn work(&self) -> &Work {
         &self.work
     }

@@ -59,6 +59,8 @@ pub enum QueryError {
     Deletes(#[from] DeletesError),
     #[error("too many outstanding requests")]
     QueueFull,
+    #[error("too many exports are running; try again when one has ended")]
+    TooManyExports,
     /// Queries are disabled for the tenant.
     #[error("querying is disabled, please contact your Loki operator")]
     Disabled,
@@ -92,7 +94,7 @@ impl QueryError {
             Self::TailDuration => ErrorKind::LimitExceeded,
             Self::Read(error) => error.kind(),
             Self::Deletes(error) => error.kind(),
-            Self::QueueFull | Self::Disabled => ErrorKind::LimitExceeded,
+            Self::QueueFull | Self::TooManyExports | Self::Disabled => ErrorKind::LimitExceeded,
             Self::Budget(error) => error.kind(),
             Self::Cancelled => ErrorKind::Cancelled,
             Self::Timeout => ErrorKind::DeadlineExceeded,

@@ -8,6 +8,7 @@
 pub(crate) mod budget;
 pub(crate) mod caller;
 pub(crate) mod checks;
+pub(crate) mod cursor;
 pub(crate) mod error;
 pub(crate) mod lanes;
 mod limits;

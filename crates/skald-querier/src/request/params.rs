@@ -1,7 +1,9 @@
 //! Request parameters of the query API: from URL and form body to typed values, with the defaults and error texts that clients know.
 
+use crate::request::cursor::Cursor;
 use jiff::Timestamp as Instant;
 use skald_model::Timestamp;
+use std::ops::Bound;
 use std::time::Duration;
 
 /// Maximum number of points per series.
@@ -68,10 +70,25 @@ impl Params {
 
     /// Whether the plan and its cost are asked for instead of the answer.
     pub fn explain(&self) -> Result<bool, ParamError> {
-        match self.get("explain") {
+        self.switch("explain")
+    }
+
+    /// Where a query begins, if it asks for cursors.
+    pub(crate) fn cursor(&self) -> Result<Option<Bound<Cursor>>, ParamError> {
+        let is_inclusive = self.switch("cursor_inclusive")?;
+        Ok(match self.get("cursor") {
+            "" => None,
+            "start" => Some(Bound::Unbounded),
+            text if is_inclusive => Some(Bound::Included(text.parse()?)),
+            text => Some(Bound::Excluded(text.parse()?)),
+        })
+    }
+
+    fn switch(&self, name: &str) -> Result<bool, ParamError> {
+        match self.get(name) {
             "" | "false" => Ok(false),
             "true" => Ok(true),
-            other => Err(ParamError(format!("invalid explain parameter {other:?}: it is true or false"))),
+            other => Err(ParamError(format!("invalid {name} parameter {other:?}: it is true or false"))),
         }
     }
 

@@ -66,7 +66,7 @@ impl Record {
         known.budget = Some(budget.clone());
     }
 
-    /// Records the query. `kind` is `log`, `metric`, `patterns` or `tail`.
+    /// Records the query. `kind` is `log`, `metric`, `patterns`, `export` or `tail`.
     pub(crate) fn asked(&self, kind: &'static str, query: &str, span: (Timestamp, Timestamp), step: Option<Duration>) {
         self.asked_about(query, span, step);
         self.known.lock().kind = Some(kind);

@@ -54,6 +54,11 @@ impl Work {
         }
     }
 
+    /// New work of the same request: it has the same budget, and a deadline of its own.
+    pub(crate) fn renewed(&self) -> Self {
+        Work::new(self.budget().clone(), self.pool().clone(), self.record().clone(), self.inner.clock.clone())
+    }
+
     /// Cancels the work. Running jobs stop within a few thousand rows, and no new ones start.
     pub(crate) fn cancel(&self) {
         self.inner.cancelled.store(true, Ordering::Relaxed);

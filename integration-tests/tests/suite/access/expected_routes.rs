@@ -52,7 +52,7 @@ pub static EXPECTED: &[Expected] = &[
     row(Key::OfTenant("write"), "serve distributor", "gRPC", "/opentelemetry.proto.collector.logs.v1.LogsService/Export"),
     row(Key::OfTenant("read"), QUERIERS, "GET POST", "L/query_range L/query P/query L/tail P/tail L/series P/series L/patterns"),
     row(Key::OfTenant("read"), QUERIERS, "GET POST", "L/labels L/label P/label L/label/{name}/values P/label/{name}/values"),
-    row(Key::OfTenant("read"), QUERIERS, "GET POST", "L/index/stats L/index/volume L/index/volume_range"),
+    row(Key::OfTenant("read"), QUERIERS, "GET POST", "L/export L/index/stats L/index/volume L/index/volume_range"),
     row(Key::OfTenant("read"), QUERIERS, "GET POST", "L/detected_labels L/detected_fields L/detected_field/{name}/values"),
     row(Key::OfTenant("read"), QUERIERS, "GET", "L/drilldown-limits /config/tenant/v1/limits"),
     row(Key::Scope("read"), QUERIERS, "GET POST", "L/format_query"),

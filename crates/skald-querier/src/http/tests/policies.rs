@@ -147,18 +147,20 @@ fn filled(batches: &[Batch], indexed: usize, kept: &Policies, limits: Limits) ->
 
 /// What to ask a route: the name in its path, and parameters in which `SEL` stands for a selector.
 fn questions(route: &Route) -> &'static [(&'static str, &'static str)] {
-    let all: [(&Route, &[(&str, &str)]); 19] = [
+    let all: [(&Route, &[(&str, &str)]); 20] = [
         (
             &route::QUERY_RANGE,
             &[
                 ("", "query=SEL"),
                 ("", "query=SEL&limit=3&direction=forward"),
+                ("", "query=SEL&limit=3&cursor=start"),
                 ("", "query=SEL |= `k1` | json | team!=`b`&limit=5"),
                 ("", "query=sum(count_over_time(SEL[6h]))&step=6h"),
                 ("", "query=sum by (owner, __tenant_id__) (bytes_over_time(SEL | json | kind=`k0` [6h]))&step=6h"),
             ],
         ),
         (&route::QUERY, &[("", "query=count_over_time(SEL != `k0` [5d])"), ("", "query=absent_over_time(SEL | team=`b` [5d])")]),
+        (&route::EXPORT, &[("", "query=SEL"), ("", "query=SEL |= `k1` | json&direction=forward")]),
         (&route::LEGACY_QUERY, &[("", "query=SEL&regexp=k0")]),
         (&route::LABELS, &[("", ""), ("", "query=SEL")]),
         (&route::LABEL_VALUES, &[("team", ""), ("app", ""), ("only_b", "query=SEL"), ("__tenant_id__", "")]),
@@ -216,7 +218,7 @@ fn answers(querier: &Querier, case: &Case, policies: &Policies) -> Vec<Value> {
     let answer = |(_, url): (_, String)| {
         let replied = get(&router, &url, case.tenants, policies);
         assert_eq!(replied.status, 200, "{url}: {}", replied.text());
-        let mut answer = replied.json();
+        let mut answer = if url.starts_with(route::EXPORT.paths[0]) { replied.records().into() } else { replied.json() };
         for place in ["", "/data"] {
             answer.pointer_mut(place).and_then(Value::as_object_mut).and_then(|members| members.remove("stats"));
         }

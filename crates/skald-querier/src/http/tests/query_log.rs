@@ -52,6 +52,7 @@ async fn the_line_of_a_request_says_what_it_read_and_returned() {
     let in_turn = [
         // Endpoint, kind, lines read, bytes read, items returned.
         ("query_range", "log", 3, 64, 3),
+        ("export", "export", 3, 64, 3),
         ("labels", "metadata", 0, 0, 2),
         ("label/app/values", "metadata", 0, 0, 2),
         ("series", "metadata", 0, 0, 2),

@@ -35,7 +35,7 @@ struct Server {
 
 struct Client(WebSocketStream<Box<dyn Connection>>);
 
-fn grant(files: &SimWorld, streams: &str) {
+pub(super) fn grant(files: &SimWorld, streams: &str) {
     let hash = TokenHash::of(TOKEN);
     let text =
         format!("users: {{ana: {{tokens: ['{hash}']}}}}\ngrants: [{{to: [user:ana], scopes: [read], tenants: [t], streams: {streams}}}]");

@@ -1,6 +1,7 @@
 //! Runs the query's stages on tailed entries and encodes them for the client.
 
 use crate::queries::encode;
+use crate::request::cursor::Cursor;
 use skald_deletes::{Deletion, undeleted};
 use skald_logql::exec::{Batch, Category, Entry, LabelSet, LogEntry, LogStream, Scratch};
 use skald_logql::plan::{Direction, LogPlan};
@@ -8,7 +9,6 @@ use skald_model::StreamRows;
 use skald_model::{Labels, Timestamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_128;
 
 /// An entry on its way to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,24 +31,6 @@ impl TailEntry {
 /// Hash of an entry's identity: stream, timestamp, line and pushed metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct EntryId(pub(crate) u128);
-
-impl EntryId {
-    fn of(batch: &Batch<'_>, row: usize) -> Self {
-        let line = batch.lines.map_or(&[][..], |lines| lines.line(row));
-        let pushed = batch.columns.iter().filter(|column| !column.is_derived());
-        let values = pushed.map(|column| (column.name().as_bytes(), column.value(batch.column_offset + row)));
-        let mut metadata: Vec<(&[u8], &[u8])> = values.filter(|(_, value)| !value.is_empty()).collect();
-        metadata.sort_unstable();
-        let mut key = Vec::with_capacity(line.len() + 64);
-        key.extend_from_slice(&batch.labels.fingerprint().0.to_le_bytes());
-        key.extend_from_slice(&batch.timestamps[row].to_le_bytes());
-        for part in std::iter::once(line).chain(metadata.into_iter().flat_map(|(name, value)| [name, value])) {
-            key.extend_from_slice(&(part.len() as u64).to_le_bytes());
-            key.extend_from_slice(part);
-        }
-        EntryId(xxh3_128(&key))
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
@@ -84,7 +66,7 @@ impl Renderer {
     /// An entry of `batch` that passed the stages.
     pub(crate) fn entry(&self, batch: &Batch<'_>, entry: &Entry<'_>) -> TailEntry {
         let json = self.json(entry).into_boxed_slice();
-        TailEntry { at: entry.timestamp, id: EntryId::of(batch, entry.row), labels: batch.labels.clone(), json }
+        TailEntry { at: entry.timestamp, id: EntryId(Cursor::of(batch, entry.row).entry), labels: batch.labels.clone(), json }
     }
 
     fn json(&self, entry: &Entry<'_>) -> Vec<u8> {

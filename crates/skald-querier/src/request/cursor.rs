@@ -1,0 +1,119 @@
+//! The position of an entry among all others.
+
+use crate::request::params::ParamError;
+use skald_logql::exec::Batch;
+use skald_model::Timestamp;
+use std::fmt;
+use std::str::FromStr;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
+
+/// The first character of a cursor's text. Clients keep cursors in links, so another hash or order needs another version.
+const VERSION: char = '1';
+/// Hexadecimal digits after the version.
+const DIGITS: usize = 64;
+/// Flipped in the text, so that times before 1970 sort first.
+const SIGN: u64 = 1 << 63;
+
+/// Orders entries by time, then by stream, then by content. It depends only on what makes an entry, not on where that is stored.
+///
+/// The texts of cursors sort as the cursors do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Cursor {
+    pub(crate) at: Timestamp,
+    /// The fingerprint of the stream's labels.
+    pub(crate) stream: u64,
+    /// A hash of the stream's labels, the time, the stored line and the pushed metadata.
+    pub(crate) entry: u128,
+}
+
+impl Cursor {
+    /// `batch` must have the row's whole line and all its metadata.
+    pub(crate) fn of(batch: &Batch<'_>, row: usize) -> Self {
+        let (at, line) = (batch.timestamps[row], batch.lines.map_or(&[][..], |lines| lines.line(row)));
+        let pushed = batch.columns.iter().filter(|column| !column.is_derived());
+        let pairs = pushed.map(|column| (column.name(), column.value(batch.column_offset + row))).filter(|(_, value)| !value.is_empty());
+        // A sum, because the order of columns differs between sources.
+        let metadata = pairs.map(|(name, value)| xxh3_128_with_seed(value, xxh3_64(name.as_bytes()))).fold(0, u128::wrapping_add);
+        let parts = [batch.labels.wide_fingerprint(), u128::from(at as u64), xxh3_128(line), metadata];
+        Cursor { at: Timestamp(at), stream: batch.labels.fingerprint().0, entry: xxh3_128(parts.map(u128::to_le_bytes).as_flattened()) }
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{VERSION}{:016x}{:016x}{:032x}", self.at.0 as u64 ^ SIGN, self.stream, self.entry)
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = ParamError;
+
+    fn from_str(text: &str) -> Result<Self, ParamError> {
+        let is_hex = |digits: &&str| digits.len() == DIGITS && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+        let read = |digits: &str| {
+            let (at, stream) = (u64::from_str_radix(&digits[..16], 16).ok()?, u64::from_str_radix(&digits[16..32], 16).ok()?);
+            Some(Cursor { at: Timestamp((at ^ SIGN) as i64), stream, entry: u128::from_str_radix(&digits[32..], 16).ok()? })
+        };
+        let invalid = || ParamError("invalid cursor parameter: it is \"start\" or a cursor from an answer".to_owned());
+        text.strip_prefix(VERSION).filter(is_hex).and_then(read).ok_or_else(invalid)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use skald_model::RowsBuilder;
+
+    /// `metadata` has names, values and whether they are derived.
+    fn of(app: &str, line: &str, metadata: &[(&str, &str, bool)]) -> Cursor {
+        let mut rows = RowsBuilder::default();
+        rows.push(Timestamp(1_768_435_200_000_000_000), line.as_bytes());
+        metadata.iter().for_each(|(name, value, is_derived)| rows.set_metadata(name, value.as_bytes(), *is_derived));
+        Cursor::of(&Batch::new(&skald_testkit::labels(&[("app", app)]), &rows.finish()), 0)
+    }
+
+    #[test]
+    fn the_cursor_of_an_entry_never_changes() {
+        assert_eq!(
+            of("a", "a line", &[("id", "7", false)]).to_string(),
+            "1988abe71e04c00008f30cf322803ae1c21cd66400b9ec3678cf1e710a0073a24"
+        );
+    }
+
+    #[test]
+    fn a_cursor_depends_on_what_makes_an_entry_and_on_nothing_else() {
+        let (x, y) = (("x", "1", false), ("y", "2", false));
+        let cursor = of("a", "line", &[x, y]);
+        assert_eq!(cursor, of("a", "line", &[y, ("detected_level", "info", true), x]));
+        let swapped = [("x", "2", false), ("y", "1", false)];
+        for other in [of("b", "line", &[x, y]), of("a", "lines", &[x, y]), of("a", "line", &[x]), of("a", "line", &swapped)] {
+            assert_ne!(cursor.entry, other.entry);
+        }
+    }
+
+    fn cursor() -> impl Strategy<Value = Cursor> {
+        (prop_oneof![-1..2i64, any::<i64>()], prop_oneof![0..2u64, any::<u64>()], any::<u128>()).prop_map(|(at, stream, entry)| Cursor {
+            at: Timestamp(at),
+            stream,
+            entry,
+        })
+    }
+
+    proptest! {
+        #![proptest_config(skald_testkit::property(512))]
+
+        #[test]
+        fn texts_are_read_back_and_sort_as_their_cursors(one in cursor(), two in cursor()) {
+            prop_assert_eq!(one.to_string().parse(), Ok(one));
+            prop_assert_eq!(one.to_string().cmp(&two.to_string()), one.cmp(&two));
+        }
+
+        #[test]
+        fn no_other_text_is_read(cursor in cursor(), at in 0..=DIGITS, len in 0..4usize, other in "[0-9a-gA-F+ é€-]{0,3}") {
+            let mut text = cursor.to_string();
+            text.replace_range(at..(at + len).min(text.len()), &other);
+            prop_assert!(text.parse::<Cursor>().ok().is_none_or(|read| read.to_string() == text), "{text}");
+        }
+    }
+}
