@@ -79,8 +79,8 @@ fn merge(merges: u64, target: u64) -> Cost {
         }
         let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
-        let opened = Catalog::open_bucket(store.clone(), seams.clock.clone(), sizes, metrics, None, Vec::new()).await;
-        let catalog = Arc::new(opened.expect("the disk works").shared());
+        let opened = Catalog::open_for_compactor(store.clone(), seams.clock.clone(), sizes, metrics).await;
+        let catalog = Arc::new(opened.expect("the disk works"));
         let compactor = Compactor::new(CompactorDependencies {
             config: Arc::new(config),
             limits: Arc::new(Limits::default()),

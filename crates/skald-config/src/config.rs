@@ -385,18 +385,6 @@ plain! {
     LogFormat => "logfmt or json",
 }
 
-impl QuerierConfig {
-    /// The share of `filter_cache_size` for parts of blocks.
-    pub fn part_cache_bytes(&self) -> u64 {
-        self.filter_cache_size.0 / 4
-    }
-
-    /// The share of `filter_cache_size` for the duplicates found among objects.
-    pub fn overlap_cache_bytes(&self) -> u64 {
-        self.filter_cache_size.0 / 16
-    }
-}
-
 impl Config {
     /// Directory of the write-ahead log.
     pub fn wal_dir(&self) -> PathBuf {

@@ -6,6 +6,7 @@
 
 mod access;
 mod blocked;
+mod caches;
 mod check;
 mod clouds;
 mod config;
@@ -38,6 +39,7 @@ mod test_disk;
 
 pub use access::{AccessConfig, HttpTlsConfig};
 pub use blocked::{AskedQuery, BlockedQuery, query_hash};
+pub use caches::CacheBytes;
 pub use check::{ConfigError, Problem, nearest};
 pub use clouds::{AzureConfig, GcsConfig};
 pub use config::{

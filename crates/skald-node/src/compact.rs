@@ -61,7 +61,7 @@ impl SharedCompactor {
     pub async fn open(site: &Site, store: Arc<dyn ObjectStore>, parts: (CacheSizes, skald_store::Metrics)) -> Result<Self, StoreError> {
         let has_copies = is_of_cluster(store.as_ref()).await?;
         let (sizes, metrics) = parts;
-        let catalog = Arc::new(Catalog::open_bucket(store, site.seams.clock.clone(), sizes, metrics, None, Vec::new()).await?.shared());
+        let catalog = Arc::new(Catalog::open_for_compactor(store, site.seams.clock.clone(), sizes, metrics).await?);
         let mut compactor = site.compactor(&site.objects(catalog.clone(), None));
         compactor.expect_copies(has_copies);
         Ok(SharedCompactor { compactor, catalog })

@@ -117,12 +117,8 @@ impl Site {
 
     /// Metrics of a catalogue, and the sizes of its caches.
     pub fn catalog_parts(&self) -> (CacheSizes, skald_store::Metrics) {
-        let querier = &self.config.querier;
-        // Indexed tables need few footers, so the two share this budget.
-        let half = querier.footer_cache_size.0 / 2;
-        let parts = querier.part_cache_bytes();
-        let pages = querier.filter_cache_size.0 - parts - querier.overlap_cache_bytes();
-        let sizes = CacheSizes { footers: half, pages, parts, indexes: half };
+        let bytes = self.config.cache_bytes();
+        let sizes = CacheSizes { footers: bytes.footers, pages: bytes.filter_pages, parts: bytes.block_parts, indexes: bytes.indexes };
         (sizes, self.metrics.register(|registry| skald_store::Metrics::register(registry, sizes)))
     }
 

@@ -70,7 +70,7 @@ impl Site {
     pub async fn bucket_objects(&self, tier: &Tier, parts: (CacheSizes, skald_store::Metrics)) -> Result<Objects, StoreError> {
         settle(tier, None).await?;
         let ((sizes, metrics), clock) = (parts, self.seams.clock.clone());
-        let catalog = Catalog::open_bucket(Arc::new(tier.clone()), clock, sizes, metrics, Some(self.known_as), tier.queued()).await?;
+        let catalog = Catalog::open_bucket(Arc::new(tier.clone()), clock, sizes, metrics, self.known_as, tier.queued()).await?;
         Ok(self.objects(Arc::new(catalog), Some(tier.clone())))
     }
 }

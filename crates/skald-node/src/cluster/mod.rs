@@ -77,7 +77,7 @@ impl Joined {
             limits,
             clock: seams.clock,
             spawner: seams.spawner,
-            cache_bytes: runtime.config().ingester.memory_budget.0,
+            cache_bytes: runtime.config().cache_bytes().unflushed_chunks,
             metrics: runtime.metrics().register(skald_replicas::Metrics::register),
         }))
     }

@@ -91,8 +91,8 @@ impl Querier {
             exports: Exports::new(&config),
             fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
-            cache: Arc::new(ResultCache::new(config.querier.result_cache_size.0, metrics.clone())),
-            overlaps: Arc::new(KnownOverlaps::new(of_querier.overlap_cache_bytes(), metrics.overlap_cache_bytes.clone())),
+            cache: Arc::new(ResultCache::new(config.cache_bytes().results, metrics.clone())),
+            overlaps: Arc::new(KnownOverlaps::new(config.cache_bytes().overlaps, metrics.overlap_cache_bytes.clone())),
             config,
             metrics,
         };

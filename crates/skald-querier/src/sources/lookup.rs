@@ -5,17 +5,20 @@ use crate::request::error::QueryError;
 use crate::request::stats::IndexUse;
 use crate::sources::reader::Reader;
 use crate::sources::tables::{IndexedTable, OPEN_MAX};
+use futures::future::try_join_all;
 use futures::{Stream, StreamExt, TryStreamExt};
 use skald_index::{IndexedStream, Matcher, Test};
 use skald_logql::ast::MatchOp;
 use skald_logql::exec::Selector;
 use skald_logql::regex::translate;
 use skald_model::TimeRange;
-use skald_store::{IndexError, IndexSelection, KeptStreams, OpenIndex};
+use skald_store::{IndexError, IndexSelection, KeptStreams, OpenIndex, RowRead};
 use std::sync::Arc;
 
-/// Maximum number of concurrent index reads.
-const READS_MAX: usize = 4;
+/// Index reads that may always run concurrently.
+const READS_MIN: usize = 4;
+/// More of them run while they need no more than the query's budget divided by this.
+const BUDGET_SHARE: u64 = 8;
 /// Approximate ratio of decoded to stored size for index files.
 const DECODED_RATIO: u64 = 16;
 /// Maximum stored size of a selection whose decoded streams are cached for later queries.
@@ -179,16 +182,13 @@ async fn keep(
         KeptStreams::TooMany
     } else {
         let _held = reader.work.budget().hold(DECODED_RATIO * selection.bytes())?;
-        let mut streams = Vec::with_capacity(selection.len());
-        for piece in selection.reads() {
-            match selection.read(piece, reader.pool.as_ref()).await {
-                Ok(read) => streams.extend(read),
-                Err(error) => return Ok(Err(error)),
-            }
-            used.requests += 1;
-            used.bytes += piece.bytes();
+        let reads = try_join_all(selection.reads().iter().map(|piece| selection.read(piece, reader.pool.as_ref()))).await;
+        used.requests += selection.reads().len() as u64;
+        used.bytes += selection.bytes();
+        match reads {
+            Ok(reads) => KeptStreams::All(reads.into_iter().flatten().collect()),
+            Err(error) => return Ok(Err(error)),
         }
-        KeptStreams::All(streams.into())
     };
     index.keep_streams(matchers.clone(), kept.clone());
     Ok(Ok(kept))
@@ -209,10 +209,14 @@ async fn choose_one(
 
 /// Reads the labels and references of the chosen streams in batches.
 pub(crate) fn read(reader: &Reader, chosen: Vec<Chosen>) -> impl Stream<Item = Result<Result<IndexBatch, IndexFailure>, QueryError>> + '_ {
+    let largest = chosen.iter().flat_map(|chosen| chosen.selection.reads()).map(RowRead::bytes).fold(1, u64::max);
+    let at_once = (reader.work.budget().limit() / BUDGET_SHARE / (DECODED_RATIO * largest)).clamp(READS_MIN as u64, OPEN_MAX as u64);
     let pieces = chosen
         .into_iter()
         .flat_map(|Chosen { table, selection }| (0..selection.reads().len()).map(move |piece| (table, selection.clone(), piece)));
-    futures::stream::iter(pieces).map(move |(table, selection, piece)| read_piece(reader, table, selection, piece)).buffered(READS_MAX)
+    futures::stream::iter(pieces)
+        .map(move |(table, selection, piece)| read_piece(reader, table, selection, piece))
+        .buffered(at_once as usize)
 }
 
 async fn read_piece(

@@ -17,8 +17,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Maximum number of objects opened concurrently.
-pub(crate) const OPEN_MAX: usize = 16;
+/// Maximum number of indexes or objects that a query works on concurrently.
+pub(crate) const OPEN_MAX: usize = 32;
+/// From a bucket, so many objects are opened without asking their small indexes first. That saves a round trip for a few footers more.
+const FEW_OBJECTS: usize = 4;
 
 /// A snapshot of a tenant's tables, excluding objects already covered by the in-memory result.
 #[derive(Default)]
@@ -129,11 +131,26 @@ impl Tables {
         avoid: &HashSet<String>,
     ) -> Self {
         let tables = reader.catalog.tables_beside(tenant, range, &in_memory.told).await;
-        Self::of(reader, tables, range, in_memory, avoid).await
+        Self::with_indexes(reader, tables, range, in_memory, avoid).await
     }
 
-    /// Like [`Tables::look_up`], for tables that the catalogue has returned already.
+    /// Like [`Tables::look_up`], for tables that the catalogue has returned already, and a query that opens every object with a wanted
+    /// stream. Leaves out the indexes where they would cost more than they save.
     pub(crate) async fn of(
+        reader: &Reader,
+        tables: Vec<Arc<Table>>,
+        range: TimeRange,
+        in_memory: &InMemory,
+        avoid: &HashSet<String>,
+    ) -> Self {
+        let mut avoid = avoid.clone();
+        if reader.catalog.is_remote() {
+            avoid.extend(needless_indexes(&tables, range));
+        }
+        Self::with_indexes(reader, tables, range, in_memory, &avoid).await
+    }
+
+    async fn with_indexes(
         reader: &Reader,
         tables: Vec<Arc<Table>>,
         range: TimeRange,
@@ -175,6 +192,13 @@ impl Tables {
             self.indexed.push(IndexedTable { index, objects, is_whole });
         }
     }
+}
+
+/// The names of the small indexes, if only a few of their objects reach into `range`. The stream tables of those are small too.
+fn needless_indexes(tables: &[Arc<Table>], range: TimeRange) -> Vec<String> {
+    let small = || tables.iter().filter_map(|table| Some((table, table.index.as_ref().filter(|index| index.is_small())?)));
+    let mut indexed = small().flat_map(|(table, _)| &table.objects).filter(|object| object.is_named() && may_reach(object, range));
+    if indexed.nth(FEW_OBJECTS).is_some() { Vec::new() } else { small().map(|(_, index)| index.name().to_owned()).collect() }
 }
 
 async fn open_index(reader: &Reader, table: Arc<Table>, avoid: &HashSet<String>) -> (Arc<Table>, Option<Arc<OpenIndex>>) {

@@ -3,9 +3,11 @@
 //! Opening reads only the folder names: tenants and their days. A table's files are listed when it is first needed, and again when a reader finds a file gone,
 //! when a publication fails, and by [`Catalog::refresh`], less often the longer the table has been unchanged.
 
+use super::losses::ChainCheck;
+use super::mode::Mode;
 use super::slot::{ListingAge, Slot, stored_files};
 use super::{CacheSizes, Catalog, DataObject, Metrics};
-use crate::hash_chain::FOLDER as CHAINS;
+use crate::hash_chain::{FOLDER as CHAINS, chained_days};
 use crate::manifest::{Listing, LoadError};
 use crate::tier::Queued;
 use crate::{ObjectStore, StoreError, TableId};
@@ -39,20 +41,31 @@ impl Catalog {
         clock: Arc<dyn Clock>,
         sizes: CacheSizes,
         metrics: Metrics,
-        own: Option<DiskId>,
+        own: DiskId,
         queued: Vec<Queued>,
     ) -> Result<Self, StoreError> {
-        let own_disks = queued.iter().filter_map(|object| object.name.disk()).chain(own).collect();
-        let catalog = Catalog { own_disks: Some(own_disks), ..Catalog::empty(store, clock, sizes, metrics) };
+        let own_disks = queued.iter().filter_map(|object| object.name.disk()).chain([own]).collect();
+        let catalog = Catalog::empty(store, clock, sizes, metrics, Mode::Server { own_disks });
         catalog.find_tables().await?;
-        if own.is_some() {
-            let tenants = stream::iter(catalog.tenants_in(CHAINS).await?).map(Ok);
-            let catalog = &catalog;
-            tenants.try_for_each_concurrent(BACKGROUND_MAX, |tenant| async move { catalog.find_chains(&tenant).await }).await?;
-        }
+        catalog.find_chains().await?;
         for Queued { name, size, .. } in queued {
             catalog.change_slot(&name.table.clone(), |slot| slot.add(catalog.count_in(name, size)));
         }
+        Ok(catalog)
+    }
+
+    /// Opens a bucket that other processes read and change. Merge sources are kept until no reader can still be using an old manifest.
+    ///
+    /// # Errors
+    /// When the store does not list its folders.
+    pub async fn open_for_compactor(
+        store: Arc<dyn ObjectStore>,
+        clock: Arc<dyn Clock>,
+        sizes: CacheSizes,
+        metrics: Metrics,
+    ) -> Result<Self, StoreError> {
+        let catalog = Catalog::empty(store, clock, sizes, metrics, Mode::Compactor);
+        catalog.find_tables().await?;
         Ok(catalog)
     }
 
@@ -75,7 +88,7 @@ impl Catalog {
 
     /// Lists a table of a bucket again at its next use, for a caller that knows it has changed or must not miss a recent object.
     pub fn invalidate(&self, id: &TableId) {
-        if self.own_disks.is_some() || self.reading.is_some() {
+        if self.mode.lists_on_demand() {
             self.change_slot(id, |slot| {
                 if slot.listed != ListingAge::Never {
                     slot.listed = ListingAge::Outdated;
@@ -101,7 +114,7 @@ impl Catalog {
     /// Lists a table unless it was listed before, even if the last attempt failed a moment ago.
     pub(crate) async fn ensure_listed(&self, id: &TableId) -> Result<(), Arc<LoadError>> {
         let is_unlisted = |slot: &Slot| slot.listed == ListingAge::Never;
-        self.load_if(id, is_unlisted).await;
+        self.load_if(id, ChainCheck::Later, is_unlisted).await;
         self.with_slot(id, |slot| slot.table.problem.clone().filter(|_| is_unlisted(slot))).flatten().map_or(Ok(()), Err)
     }
 
@@ -122,6 +135,15 @@ impl Catalog {
         stream::iter(self.tenants_in("").await?).map(Ok).try_for_each_concurrent(BACKGROUND_MAX, find).await
     }
 
+    /// Notes the days that have a hash chain. Call once the tables are known.
+    async fn find_chains(&self) -> Result<(), StoreError> {
+        let find = |tenant: TenantId| async move {
+            self.note_chains(&tenant, &chained_days(self.store.as_ref(), &tenant).await?);
+            Ok(())
+        };
+        stream::iter(self.tenants_in(CHAINS).await?).map(Ok).try_for_each_concurrent(BACKGROUND_MAX, find).await
+    }
+
     async fn tenants_in(&self, folder: &str) -> Result<Vec<TenantId>, StoreError> {
         Ok(self.store.folders(folder).await?.iter().filter_map(|name| TenantId::parse(name).ok()).collect())
     }
@@ -134,14 +156,21 @@ impl Catalog {
         };
         due.sort_by_key(|id| Reverse(id.day));
         due.truncate(limit);
-        stream::iter(due).for_each_concurrent(BACKGROUND_MAX, |id| async move { self.load_if(&id, is_due).await }).await;
+        // Most queries ask for these days, and need not wait for their chains then. For all days it would double the requests.
+        let yesterday = Day(Day::of(self.clock.now()).0 - 1);
+        let load = |id: TableId| async move {
+            self.load_if(&id, if id.day >= yesterday { ChainCheck::Alongside } else { ChainCheck::Later }, is_due).await;
+        };
+        stream::iter(due).for_each_concurrent(BACKGROUND_MAX, load).await;
     }
 
     /// Updates a table from a listing made under its `turn` lock, and returns the objects that are no longer live. `retired` are names that
     /// this process is about to delete.
     pub(super) fn take_listing(&self, slot: &mut Slot, listing: Listing, retired: &HashSet<String>) -> Vec<Arc<DataObject>> {
         slot.files = stored_files(&listing);
-        let Some(own_disks) = &self.own_disks else { return Vec::new() };
+        if !self.mode.lists_on_demand() {
+            return Vec::new();
+        }
         let is_first = slot.listed == ListingAge::Never;
         slot.listed = ListingAge::Until(self.clock.monotonic() + self.reuse_time(slot.table.id.day, &listing));
 
@@ -150,7 +179,7 @@ impl Catalog {
         let was_deleted = slot.files.newest() < slot.table.manifest;
         let listed: HashSet<&str> = listing.incoming.iter().map(|(_, meta)| meta.name.as_str()).collect();
         let is_gone = |object: &mut Arc<DataObject>| {
-            !listed.contains(object.path.as_str()) && if object.is_named() { was_deleted } else { own_disks.is_empty() }
+            !listed.contains(object.path.as_str()) && if object.is_named() { was_deleted } else { matches!(self.mode, Mode::Compactor) }
         };
         let gone = Arc::make_mut(&mut slot.table).objects.extract_if(.., is_gone).collect();
 
@@ -158,7 +187,7 @@ impl Catalog {
         let mut found = Vec::new();
         for (name, meta) in listing.incoming.into_iter().filter(|(_, meta)| !known.contains(&meta.name) && !retired.contains(&meta.name)) {
             // Uploads start after the first listing and update the table themselves. A later listing may catch one halfway.
-            let is_own_upload = !is_first && name.disk().is_some_and(|disk| own_disks.contains(&disk));
+            let is_own_upload = !is_first && name.disk().is_some_and(|disk| self.mode.uploads(disk));
             if slot.absorbs(&meta.name) {
                 slot.files.others.insert(meta.name);
             } else if !is_own_upload {

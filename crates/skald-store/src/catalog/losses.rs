@@ -1,12 +1,15 @@
 //! Warns readers of objects that vanished before their table was listed. No listing or manifest need name them, but the hash chain does.
 //!
-//! A table is compared with its chain when a query first covers it, and again after a listing may have taken objects from it. Otherwise an
+//! A table is compared with its chain when a query first covers it at the latest, and again after a listing may have taken objects from it. Otherwise an
 //! object that vanishes later is still live here, and fails when it is read.
+//!
+//! A table and its chain can be read at the same time. The two may then be of different moments, so this can only confirm that
+//! nothing is lost. If they disagree, they are read again in order.
 
 use super::{Catalog, Table};
+use crate::TableId;
 use crate::hash_chain::{self, ChainError, History, Snapshot};
 use crate::manifest::LoadError;
-use crate::{StoreError, TableId};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use skald_model::seam::within;
@@ -26,6 +29,15 @@ const EARLIER_DAYS: usize = 31;
 /// An object is taken to have no entry that is later than its record in the chain by more than this. So a loss in the morning does not
 /// fail the rules until midnight.
 const AHEAD_MAX: Duration = Duration::from_secs(3600);
+
+/// When a table that is being loaded is compared with its chain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ChainCheck {
+    /// At the same time.
+    Alongside,
+    /// When a query first covers it.
+    Later,
+}
 
 /// The tables that may have a chain and are not known to agree with it.
 #[derive(Default)]
@@ -47,6 +59,10 @@ impl Unconfirmed {
         self.0.lock().insert(id, Arc::default());
     }
 
+    pub(super) fn has(&self, id: &TableId) -> bool {
+        self.0.lock().contains_key(id)
+    }
+
     fn confirm(&self, id: &TableId, by: &Arc<AsyncMutex<Comparison>>) {
         let mut all = self.0.lock();
         if all.get(id).is_some_and(|current| Arc::ptr_eq(current, by)) {
@@ -56,12 +72,6 @@ impl Unconfirmed {
 }
 
 impl Catalog {
-    /// Lists and notes the days of a tenant that have a hash chain.
-    pub(super) async fn find_chains(&self, tenant: &TenantId) -> Result<(), StoreError> {
-        self.note_chains(tenant, &hash_chain::chained_days(self.store.as_ref(), tenant).await?);
-        Ok(())
-    }
-
     /// Call once the tenant's tables are known.
     pub(super) fn note_chains(&self, tenant: &TenantId, days: &BTreeSet<Day>) {
         let oldest = self.live.read().get(tenant).and_then(|tables| tables.keys().next().copied());
@@ -74,6 +84,29 @@ impl Catalog {
     /// The tables that are still to be compared with their hash chain, or lack objects.
     pub fn unconfirmed_tables(&self) -> Vec<TableId> {
         self.unconfirmed.0.lock().keys().cloned().collect()
+    }
+
+    /// Reads a table's chain for [`Catalog::confirm_by`]. `None` if that fails or takes too long.
+    pub(super) async fn read_chain(&self, id: &TableId) -> Option<History> {
+        self.within_patience(id, hash_chain::read(self.store.as_ref(), id)).await.map(|chain| History::of(&chain, &[]))
+    }
+
+    /// Confirms a table that was just loaded, if it has all that is live in `history`. Without one, the comparison is put off.
+    pub(super) fn confirm_by(&self, id: &TableId, history: Option<&History>) {
+        let Some(comparison) = self.unconfirmed.0.lock().get(id).cloned() else { return };
+        let table = self.known_table(id);
+        if table.as_ref().is_some_and(|table| table.problem.is_some()) {
+            return;
+        }
+        match history {
+            Some(history) if has_all(&live_names(table.as_deref()), history) => self.unconfirmed.confirm(id, &comparison),
+            Some(_) => {}
+            None => {
+                if let Ok(mut state) = comparison.try_lock() {
+                    state.due = self.clock.monotonic() + PAUSE;
+                }
+            }
+        }
     }
 
     /// Gives each day of `range` that lacks objects a problem, adding it to `tables` if it has none left. `tables` are sorted by day.
@@ -99,27 +132,33 @@ impl Catalog {
     async fn lost(&self, id: &TableId, comparison: &Arc<AsyncMutex<Comparison>>) -> LostObjects {
         let mut state = comparison.lock().await;
         if state.due <= self.clock.monotonic() {
-            match within(self.clock.as_ref(), PATIENCE, self.compare(id, &state.lost)).await {
-                Some(Ok(lost)) => {
-                    if lost.is_empty() {
-                        self.unconfirmed.confirm(id, comparison);
-                    }
-                    state.lost = lost;
+            if let Some(lost) = self.within_patience(id, self.compare(id, &state.lost)).await {
+                if lost.is_empty() {
+                    self.unconfirmed.confirm(id, comparison);
                 }
-                Some(Err(error)) => warn!(table = %id, error = chain(&error), "cannot see in the hash chain whether a table lacks objects"),
-                None => debug!(table = %id, "the hash chain was not read in time, trying again later"),
+                state.lost = lost;
             }
             state.due = self.clock.monotonic() + PAUSE;
         }
         state.lost.clone()
     }
 
+    /// Logs why there is no result.
+    async fn within_patience<T>(&self, id: &TableId, read: impl Future<Output = Result<T, ChainError>>) -> Option<T> {
+        match within(self.clock.as_ref(), PATIENCE, read).await {
+            Some(Ok(read)) => return Some(read),
+            Some(Err(error)) => warn!(table = %id, error = chain(&error), "cannot see in the hash chain whether a table lacks objects"),
+            None => debug!(table = %id, "the hash chain was not read in time, trying again later"),
+        }
+        None
+    }
+
     /// Objects of `before` that were put back still count as lost until the table has them.
     async fn compare(&self, id: &TableId, before: &LostObjects) -> Result<LostObjects, ChainError> {
         let _place = self.loads.acquire().await;
         let (store, table) = (self.store.as_ref(), self.known_table(id));
-        let live: HashSet<&String> = table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect();
-        if History::of(&hash_chain::read(store, id).await?, &[]).live().all(|name| live.contains(name)) {
+        let live = live_names(table.as_deref());
+        if has_all(&live, &History::of(&hash_chain::read(store, id).await?, &[])) {
             return Ok(LostObjects::new());
         }
         // Most likely a compactor has changed the table since it was listed.
@@ -130,4 +169,12 @@ impl Catalog {
         lost.retain(|name, _| !live.contains(name));
         Ok(lost)
     }
+}
+
+fn live_names(table: Option<&Table>) -> HashSet<&String> {
+    table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect()
+}
+
+fn has_all(live: &HashSet<&String>, history: &History) -> bool {
+    history.live().all(|name| live.contains(name))
 }

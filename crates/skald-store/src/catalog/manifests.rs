@@ -1,18 +1,20 @@
 //! Loads a table's manifest on first use.
 
+use super::losses::ChainCheck;
 use super::slot::{ListingAge, ManifestState, Slot};
 use super::swap::covers;
 use super::{Catalog, DataObject, Table};
 use crate::manifest::{self, Content, LISTINGS_MAX, Listing, LoadError, Manifest, NamedFile};
 use crate::{ManifestName, ObjectName, StoreError, TableId, TableIndex};
+use futures::future::{OptionFuture, join};
 use skald_model::chain;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::warn;
 
-/// Maximum concurrent manifest reads.
-pub(super) const LOADS_MAX: usize = 16;
+/// Maximum tables that load at a time: a month.
+pub(super) const LOADS_MAX: usize = 32;
 /// Time before a table that could not be loaded is tried again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
@@ -42,11 +44,11 @@ impl Catalog {
 
     /// Reads the newest manifest of a table, unless it is known or failed a short time ago.
     pub(super) async fn read_manifest(&self, id: &TableId) {
-        self.load_if(id, |slot| self.needs_reading(slot)).await;
+        self.load_if(id, ChainCheck::Later, |slot| self.needs_reading(slot)).await;
     }
 
     /// Brings a table up to date in one step, if it is due. One caller loads it, the others wait.
-    pub(super) async fn load_if(&self, id: &TableId, is_due: impl Fn(&Slot) -> bool) {
+    pub(super) async fn load_if(&self, id: &TableId, check: ChainCheck, is_due: impl Fn(&Slot) -> bool) {
         let turn_if_due = || self.with_slot(id, |slot| is_due(slot).then(|| slot.turn.clone())).flatten();
         let Some(turn) = turn_if_due() else { return };
         let _turn = turn.lock().await;
@@ -55,7 +57,9 @@ impl Catalog {
         }
         let _place = self.loads.acquire().await;
         let (retired, mut listing) = (self.retired_names(id), None);
-        let newest = self.load(id, &mut listing).await;
+        let is_checked = check == ChainCheck::Alongside && self.unconfirmed.has(id);
+        let reading_chain = OptionFuture::from(is_checked.then(|| self.read_chain(id)));
+        let (newest, history) = join(self.load(id, &mut listing), reading_chain).await;
         if let Err(error) = &newest {
             self.metrics.manifest_failures.inc();
             warn!(table = %id, error = chain(error), "cannot read the manifest of a table, entries may be missing from answers");
@@ -83,6 +87,9 @@ impl Catalog {
             self.unconfirmed.add(id.clone());
         }
         self.count_out(&gone);
+        if let Some(history) = history {
+            self.confirm_by(id, history.as_ref());
+        }
     }
 
     /// Finds the newest manifest. If that takes a listing, it is left in `listing`, even when the manifest cannot be read.
@@ -92,7 +99,7 @@ impl Catalog {
         };
         let (followed, is_known, remembered) = self.with_slot(id, state).unwrap_or_default();
         // In a bucket, others may have published since.
-        let mut newest = remembered.filter(|_| self.own_disks.is_none());
+        let mut newest = remembered.filter(|_| !self.mode.lists_on_demand());
         let mut was_missed = false;
         for _ in 0..LISTINGS_MAX {
             if newest.is_none() {
@@ -177,6 +184,6 @@ impl Catalog {
     }
 
     pub(super) fn table_index(&self, file: &NamedFile) -> Arc<TableIndex> {
-        Arc::new(TableIndex::new(self.indexes.clone(), file.name.clone(), file.size))
+        Arc::new(TableIndex::new(self.caches.indexes(), file.name.clone(), file.size))
     }
 }

@@ -1,11 +1,13 @@
 //! Which data objects are live, and their footers.
 
 mod bucket;
+mod caches;
 mod flushed;
 mod losses;
 mod manifests;
 mod merge;
 mod metrics;
+mod mode;
 mod object;
 mod publish;
 mod read;
@@ -15,9 +17,11 @@ mod removal;
 mod slot;
 mod swap;
 mod table;
+mod tail;
 #[cfg(test)]
 mod tests;
 
+pub use caches::CacheSizes;
 pub use merge::{MergeError, Merged};
 pub use metrics::Metrics;
 pub use object::{DataObject, OpenObject, ReadError};
@@ -28,20 +32,17 @@ pub use slot::Uncovered;
 pub(crate) use swap::covers;
 pub use table::Table;
 
-use crate::cache::cache;
 use crate::hash_chain;
 use crate::manifest::Listing;
-use crate::table_index::{IndexCache, OwnedShelf};
 use crate::{ObjectName, ObjectStore, StoreError, TableFile, TableId};
+use caches::Caches;
 use futures::future::join_all;
-use losses::Unconfirmed;
+use losses::{ChainCheck, Unconfirmed};
 use manifests::LOADS_MAX;
+use mode::Mode;
 use parking_lot::{Mutex, RwLock};
-use quick_cache::sync::Cache;
-use read::{FooterPart, FooterWeight, Kind, PageWeight, PartWeight};
-use reading::ReaderState;
 use removal::Retired;
-use skald_block::{EncodedObject, FilterPage, ObjectSummary};
+use skald_block::{EncodedObject, ObjectSummary};
 use skald_model::seam::Clock;
 use skald_model::{Day, DiskId, ErrorKind, Generation, TenantId, TimeRange, Timestamp};
 use slot::{ListingAge, ManifestState, Slot};
@@ -59,8 +60,9 @@ const ATTEMPTS_MAX: u32 = 16;
 
 /// The live data objects that this process knows: from listings and manifests, and from its own flushes, publications and removals.
 ///
-/// [`Catalog::open`] is for a store that nobody else changes, [`Catalog::open_bucket`] for one that others may change, and [`Catalog::reading`] for the
-/// queriers of a cluster. All read the newest manifest of a table when the table is first needed.
+/// [`Catalog::open`] is for a store that nobody else uses, and [`Catalog::open_bucket`] for a server's bucket. A cluster's roles have
+/// [`Catalog::open_for_ingester`], [`Catalog::open_for_compactor`] and [`Catalog::reading`]. All read the newest manifest of a table when the
+/// table is first needed.
 pub struct Catalog {
     store: Arc<dyn ObjectStore>,
     clock: Arc<dyn Clock>,
@@ -72,36 +74,14 @@ pub struct Catalog {
     /// Objects of removed days. Their files are deleted once no reader holds them.
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
     unconfirmed: Unconfirmed,
-    /// Limits concurrent manifest reads.
+    /// Limits the tables that load at a time.
     loads: Semaphore,
-    indexes: OwnedShelf,
-    footers: Cache<(u64, Kind), FooterPart, FooterWeight>,
-    pages: Cache<(u64, u32), FilterPage, PageWeight>,
-    /// Verified parts of blocks, by object and offset.
-    parts: Cache<(u64, u64), bytes::Bytes, PartWeight>,
+    caches: Caches,
     next_id: AtomicU64,
     removals: AtomicU64,
     misses: AtomicU64,
     metrics: Metrics,
-    /// Whether other processes read the store.
-    is_shared: bool,
-    /// Set by [`Catalog::open_bucket`]: the disks whose objects this process uploads.
-    own_disks: Option<HashSet<DiskId>>,
-    /// Set by [`Catalog::reading`].
-    reading: Option<ReaderState>,
-}
-
-/// Sizes of the catalogue's caches.
-#[derive(Debug, Clone, Copy)]
-pub struct CacheSizes {
-    /// Bytes of footers.
-    pub footers: u64,
-    /// Bytes of filter pages.
-    pub pages: u64,
-    /// Bytes of parts of blocks.
-    pub parts: u64,
-    /// Bytes of open index files.
-    pub indexes: u64,
+    mode: Mode,
 }
 
 /// Why a data object could not be made live.
@@ -137,10 +117,27 @@ impl Catalog {
     /// # Errors
     /// When the store cannot be listed.
     pub async fn open(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics) -> Result<Self, StoreError> {
-        let catalog = Catalog::empty(store, clock, sizes, metrics);
+        Catalog::empty(store, clock, sizes, metrics, Mode::Alone).list_all().await
+    }
+
+    /// Like [`Catalog::open`], for a store that lists only this process's objects, which other processes read. Replaced objects are kept
+    /// until no reader can still be using them.
+    ///
+    /// # Errors
+    /// When the store cannot be listed.
+    pub async fn open_for_ingester(
+        store: Arc<dyn ObjectStore>,
+        clock: Arc<dyn Clock>,
+        sizes: CacheSizes,
+        metrics: Metrics,
+    ) -> Result<Self, StoreError> {
+        Catalog::empty(store, clock, sizes, metrics, Mode::Ingester).list_all().await
+    }
+
+    async fn list_all(self) -> Result<Self, StoreError> {
         let mut tables: BTreeMap<TableId, Listing> = BTreeMap::new();
         let mut chains: BTreeMap<TenantId, BTreeSet<Day>> = BTreeMap::new();
-        for meta in catalog.store.list("").await? {
+        for meta in self.store.list("").await? {
             if meta.name.starts_with('~') {
                 // Internal objects, such as chains, owner records and probes.
                 if let Some(TableId { tenant, day }) = hash_chain::table_of(&meta.name) {
@@ -153,22 +150,22 @@ impl Catalog {
                 Err(_) => warn!(name = meta.name, "left alone a file that is neither data object, index file nor manifest"),
             };
         }
-        let mut live = catalog.live.write();
+        let mut live = self.live.write();
         for (id, listing) in tables {
-            let slot = Slot::listed(id.clone(), listing, |name, size| Arc::new(DataObject::new(catalog.next_id(), name, size)));
-            catalog.metrics.objects.inc_by(slot.table.objects.len() as i64);
-            catalog.metrics.bytes.inc_by(slot.table.bytes() as i64);
+            let slot = Slot::listed(id.clone(), listing, |name, size| Arc::new(DataObject::new(self.next_id(), name, size)));
+            self.metrics.objects.inc_by(slot.table.objects.len() as i64);
+            self.metrics.bytes.inc_by(slot.table.bytes() as i64);
             live.entry(id.tenant).or_default().insert(id.day, slot);
         }
         drop(live);
-        chains.iter().for_each(|(tenant, days)| catalog.note_chains(tenant, days));
-        Ok(catalog)
+        chains.iter().for_each(|(tenant, days)| self.note_chains(tenant, days));
+        Ok(self)
     }
 
     /// A catalogue without tables.
-    fn empty(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics) -> Self {
+    fn empty(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, mode: Mode) -> Self {
         Catalog {
-            indexes: OwnedShelf(IndexCache::new(store.clone(), sizes.indexes, metrics.index.clone())),
+            caches: Caches::new(store.clone(), sizes, metrics.caches.clone()),
             store,
             opened: clock.monotonic(),
             clock,
@@ -177,26 +174,22 @@ impl Catalog {
             withdrawn: Mutex::default(),
             unconfirmed: Unconfirmed::default(),
             loads: Semaphore::new(LOADS_MAX),
-            footers: cache(1024, sizes.footers, FooterWeight),
-            pages: cache(4096, sizes.pages, PageWeight),
-            parts: cache(4096, sizes.parts, PartWeight),
             next_id: AtomicU64::new(0),
             removals: AtomicU64::new(0),
             metrics,
-            is_shared: false,
             misses: AtomicU64::new(0),
-            own_disks: None,
-            reading: None,
+            mode,
         }
     }
 
-    /// For a process that merges objects which others read. Merge sources are kept until no reader can still be using an old manifest.
-    pub fn shared(self) -> Self {
-        Catalog { is_shared: true, ..self }
+    /// Whether other processes read the objects that this one writes.
+    pub fn is_shared(&self) -> bool {
+        self.mode.has_readers_elsewhere()
     }
 
-    pub fn is_shared(&self) -> bool {
-        self.is_shared
+    /// Whether its tables are in a bucket, where every read that waits for another costs a round trip.
+    pub fn is_remote(&self) -> bool {
+        self.mode.lists_on_demand()
     }
 
     pub fn store(&self) -> &Arc<dyn ObjectStore> {
@@ -232,7 +225,7 @@ impl Catalog {
     /// Removes objects that are no longer live from the metrics and the cache.
     fn count_out(&self, gone: &[Arc<DataObject>]) {
         for object in gone {
-            self.forget(object);
+            self.caches.forget_footer(object);
             self.removals.fetch_add(1, Ordering::Release);
             self.metrics.objects.dec();
             self.metrics.bytes.dec_by(object.size as i64);
@@ -325,6 +318,10 @@ impl Catalog {
 
     /// A consistent snapshot of the tenant's tables that may have entries in `range`, oldest first. Loads any unread manifests.
     pub async fn tables(&self, tenant: &TenantId, range: TimeRange) -> Vec<Arc<Table>> {
+        self.load_tables(tenant, range, ChainCheck::Later).await
+    }
+
+    async fn load_tables(&self, tenant: &TenantId, range: TimeRange, check: ChainCheck) -> Vec<Arc<Table>> {
         if range.is_empty() {
             return Vec::new();
         }
@@ -334,7 +331,7 @@ impl Catalog {
             let slots = live.get(tenant).into_iter().flat_map(|known| known.range(days.clone()));
             slots.filter(|(_, slot)| self.needs_reading(slot)).map(|(_, slot)| slot.table.id.clone()).collect()
         };
-        join_all(unread.iter().map(|id| self.read_manifest(id))).await;
+        join_all(unread.iter().map(|id| self.load_if(id, check, |slot| self.needs_reading(slot)))).await;
         let live = self.live.read();
         let slots = live.get(tenant).into_iter().flat_map(|known| known.range(days.clone()));
         let tables = slots.map(|(_, slot)| &slot.table);
@@ -360,7 +357,7 @@ impl Catalog {
         let absorbed = slots.clone().flat_map(|slot| &slot.files.others).filter_map(|name| name.parse::<ObjectName>().ok());
         let absorbed = absorbed.filter_map(|name| name.last_generation(disk)).max();
         let objects = slots.flat_map(|slot| &slot.table.objects);
-        let by_clock = self.own_disks.is_some().then(|| Generation((self.clock.now().0 / 1_000_000).max(0) as u64));
+        let by_clock = self.mode.lists_on_demand().then(|| Generation((self.clock.now().0 / 1_000_000).max(0) as u64));
         objects.filter_map(|object| object.name.last_generation(disk)).max().max(absorbed).max(by_clock)
     }
 
@@ -456,7 +453,7 @@ impl Catalog {
         if replaced {
             self.note_live(&new);
             self.note_stored(&new);
-            self.retire(old.to_vec(), if self.is_shared { READERS_ELSEWHERE } else { Duration::ZERO });
+            self.retire(old.to_vec(), if self.is_shared() { READERS_ELSEWHERE } else { Duration::ZERO });
         }
         replaced
     }

@@ -161,7 +161,7 @@ impl Catalog {
         });
         merges.iter().filter_map(|merge| merge.merged.as_ref()).for_each(|merged| self.note_live(merged));
         for merge in merges {
-            if self.is_shared || merge.is_undoable {
+            if self.is_shared() || merge.is_undoable {
                 self.withdraw(id, &merge.sources);
             } else {
                 self.retire(merge.sources.clone(), SOURCES_STAY);

@@ -1,19 +1,14 @@
 //! Footers, filter pages and other parts of live objects.
 
+use super::caches::FooterPart;
 use super::{Catalog, DataObject, OpenObject, ReadError};
 use crate::{StoreError, TableId};
 use bytes::Bytes;
-use quick_cache::Weighter;
 use skald_block::{Extent, FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
 use skald_model::seam::{CpuPool, WorkDropped, run_on_pool};
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
-
-/// Size of the first read from an object's end, chosen to fit most footers. With few streams, a footer is about 0.1% of its object.
-const TAIL_MIN: u64 = 16 * 1024;
-const TAIL_MAX: u64 = 256 * 1024;
-const TAIL_SHARE: u64 = 1024;
 
 impl Catalog {
     /// Returns the object with its footer. On a cache miss, the footer is parsed on `pool`.
@@ -21,14 +16,14 @@ impl Catalog {
     /// # Errors
     /// When the read fails or the footer is damaged.
     pub async fn open_object(&self, object: &Arc<DataObject>, pool: &dyn CpuPool) -> Result<Arc<OpenObject>, ReadError> {
-        if let Some(open) = self.cached_footer(object) {
+        if let Some(open) = self.caches.footer(object) {
             return Ok(open);
         }
         let (trailer, bytes) = self.read_sections(object, Section::Info).await?;
         let of_object = object.clone();
         let parse = move || Ok(Arc::new(OpenObject { footer: parse_footer(&of_object, &trailer, &bytes)?, object: of_object }));
         let open = run_on_pool(pool, parse).await.map_err(|WorkDropped| stopped(object))??;
-        self.keep(object, FooterPart::Footer(open.clone()));
+        self.caches.keep_footer(object, FooterPart::Footer(open.clone()));
         Ok(open)
     }
 
@@ -41,14 +36,14 @@ impl Catalog {
         object: &Arc<DataObject>,
         pool: &dyn CpuPool,
     ) -> Result<(Arc<OpenObject>, Arc<StreamTable>), ReadError> {
-        if let Some(open) = self.cached_footer(object) {
+        if let Some(open) = self.caches.footer(object) {
             let streams = self.open_streams(&open, pool).await?;
             return Ok((open, streams));
         }
         let (footer, streams) = self.streams_of(object, pool).await?;
         let (open, streams) = (Arc::new(OpenObject { object: object.clone(), footer }), Arc::new(streams));
-        self.keep(object, FooterPart::Footer(open.clone()));
-        self.keep(object, FooterPart::Streams(streams.clone()));
+        self.caches.keep_footer(object, FooterPart::Footer(open.clone()));
+        self.caches.keep_footer(object, FooterPart::Streams(streams.clone()));
         Ok((open, streams))
     }
 
@@ -58,7 +53,7 @@ impl Catalog {
     /// As [`Catalog::open_object`].
     pub async fn open_streams(&self, open: &Arc<OpenObject>, pool: &dyn CpuPool) -> Result<Arc<StreamTable>, ReadError> {
         let object = &open.object;
-        if let Some(FooterPart::Streams(streams)) = self.footers.get(&(object.id, Kind::Streams)) {
+        if let Some(streams) = self.caches.streams(object) {
             return Ok(streams);
         }
         let extent = &open.footer.streams;
@@ -67,7 +62,7 @@ impl Catalog {
         let of_object = open.clone();
         let parse = move || of_object.footer.open_streams(&bytes).map_err(|source| damaged(&of_object.object, source)).map(Arc::new);
         let streams = run_on_pool(pool, parse).await.map_err(|WorkDropped| stopped(object))??;
-        self.keep(object, FooterPart::Streams(streams.clone()));
+        self.caches.keep_footer(object, FooterPart::Streams(streams.clone()));
         Ok(streams)
     }
 
@@ -77,7 +72,7 @@ impl Catalog {
     /// As [`Catalog::open_object`].
     pub async fn open_digests(&self, open: &Arc<OpenObject>, pool: &dyn CpuPool) -> Result<Option<Arc<WindowDigests>>, ReadError> {
         let (object, Some(extent)) = (&open.object, open.footer.digests) else { return Ok(None) };
-        if let Some(FooterPart::Digests(digests)) = self.footers.get(&(object.id, Kind::Digests)) {
+        if let Some(digests) = self.caches.digests(object) {
             return Ok(Some(digests));
         }
         let read = self.read_checked(object, vec![extent.range()], |parts| extent.check(&parts[0]).is_ok()).await?;
@@ -86,31 +81,8 @@ impl Catalog {
         let parse =
             move || of_object.footer.open_digests(&extent, &bytes).map_err(|source| damaged(&of_object.object, source)).map(Arc::new);
         let digests = run_on_pool(pool, parse).await.map_err(|WorkDropped| stopped(object))??;
-        self.keep(object, FooterPart::Digests(digests.clone()));
+        self.caches.keep_footer(object, FooterPart::Digests(digests.clone()));
         Ok(Some(digests))
-    }
-
-    fn cached_footer(&self, object: &DataObject) -> Option<Arc<OpenObject>> {
-        match self.footers.get(&(object.id, Kind::Footer)) {
-            Some(FooterPart::Footer(open)) => {
-                self.metrics.footer_hits.inc();
-                Some(open)
-            }
-            _ => {
-                self.metrics.footer_misses.inc();
-                None
-            }
-        }
-    }
-
-    fn keep(&self, object: &DataObject, part: FooterPart) {
-        self.footers.insert((object.id, part.kind()), part);
-        self.metrics.footer_bytes.set(self.footers.weight() as i64);
-    }
-
-    /// Evicts an object's footer from the cache.
-    pub(super) fn forget(&self, object: &DataObject) {
-        [Kind::Footer, Kind::Streams, Kind::Digests].iter().for_each(|kind| drop(self.footers.remove(&(object.id, *kind))));
     }
 
     /// Reads an object's footer and stream table, bypassing the cache. For callers that visit each object once.
@@ -121,7 +93,7 @@ impl Catalog {
         let (trailer, bytes) = self.read_sections(object, Section::Streams).await?;
         let of_object = object.clone();
         let parse = move || {
-            let (streams, footer) = bytes.split_at(trailer.section(Section::Streams).stored_len as usize);
+            let (streams, footer) = bytes.split_at(bytes.len().min(trailer.section(Section::Streams).stored_len as usize));
             let footer = parse_footer(&of_object, &trailer, footer)?;
             let streams = footer.open_streams(streams).map_err(|source| damaged(&of_object, source))?;
             Ok((footer, streams))
@@ -132,28 +104,6 @@ impl Catalog {
     pub(super) async fn load_footer(&self, object: &DataObject) -> Result<Footer, ReadError> {
         let (trailer, bytes) = self.read_sections(object, Section::Info).await?;
         parse_footer(object, &trailer, &bytes)
-    }
-
-    /// Reads the trailer and all sections from `from` on. Retries once if a cached copy is damaged.
-    async fn read_sections(&self, object: &DataObject, from: Section) -> Result<(Trailer, Bytes), ReadError> {
-        match self.try_sections(object, from).await {
-            Ok((trailer, bytes)) if !self.may_read_copy(object) || are_whole(&trailer, from, &bytes) => Ok((trailer, bytes)),
-            Ok(_) | Err(ReadError::Damaged { .. }) if self.forget_copy(object).await => self.try_sections(object, from).await,
-            read => read,
-        }
-    }
-
-    async fn try_sections(&self, object: &DataObject, from: Section) -> Result<(Trailer, Bytes), ReadError> {
-        let tail_start = object.size.saturating_sub((object.size / TAIL_SHARE).clamp(TAIL_MIN, TAIL_MAX));
-        let tail = self.read(object, tail_start..object.size).await?;
-        let trailer = Trailer::parse(&tail, object.size).map_err(|source| damaged(object, source))?;
-        let range = trailer.section(from).offset..trailer.footer_range().end;
-        let sections = if range.start >= tail_start {
-            tail.slice((range.start - tail_start) as usize..(range.end - tail_start) as usize)
-        } else {
-            self.read(object, range).await?
-        };
-        Ok((trailer, sections))
     }
 
     /// Reads a byte range of an object.
@@ -206,14 +156,13 @@ impl Catalog {
 
     /// A part of a block, if it is in memory.
     pub fn cached_part(&self, object: &DataObject, extent: &Extent) -> Option<Bytes> {
-        self.parts.get(&(object.id, extent.offset)).filter(|part| part.len() == extent.stored_len as usize)
+        self.caches.part(object, extent.offset).filter(|part| part.len() == extent.stored_len as usize)
     }
 
     /// Keeps a part of a block in memory, unless it is damaged.
     pub fn cache_part(&self, object: &DataObject, extent: &Extent, stored: &[u8]) {
         if extent.check(stored).is_ok() {
-            self.parts.insert((object.id, extent.offset), Bytes::copy_from_slice(stored));
-            self.metrics.part_bytes.set(self.parts.weight() as i64);
+            self.caches.keep_part(object, extent.offset, Bytes::copy_from_slice(stored));
         }
     }
 
@@ -231,12 +180,12 @@ impl Catalog {
     }
 
     /// Whether reads may be served from a cached copy, in which case damage only costs another read.
-    fn may_read_copy(&self, object: &DataObject) -> bool {
+    pub(super) fn may_read_copy(&self, object: &DataObject) -> bool {
         self.store.as_tier().is_some_and(|tier| tier.is_stored(&object.path))
     }
 
     /// Call after reading damaged bytes. If they may have come from a cached copy, drops the copy and returns `true`.
-    async fn forget_copy(&self, object: &DataObject) -> bool {
+    pub(super) async fn forget_copy(&self, object: &DataObject) -> bool {
         let may_be_copy = self.may_read_copy(object);
         if may_be_copy {
             self.forget_cached(&object.path).await;
@@ -255,7 +204,7 @@ impl Catalog {
         numbers: &[u32],
     ) -> Result<HashMap<u32, FilterPage>, ReadError> {
         let object = &open.object;
-        let cached = |number: &u32| self.pages.get(&(object.id, *number)).map(|page| (*number, page));
+        let cached = |number: &u32| self.caches.page(object, *number).map(|page| (*number, page));
         let mut pages: HashMap<u32, FilterPage> = numbers.iter().filter_map(cached).collect();
         let missing: Vec<u32> = numbers.iter().copied().filter(|number| !pages.contains_key(number)).collect();
         if !missing.is_empty() {
@@ -264,25 +213,12 @@ impl Catalog {
             let read = self.read_checked(object, ranges, are_whole).await?;
             for (number, bytes) in missing.into_iter().zip(read) {
                 let page = filters.parse_page(number, &bytes).map_err(|source| damaged(object, source))?;
-                self.pages.insert((object.id, number), page.clone());
+                self.caches.keep_page(object, number, page.clone());
                 pages.insert(number, page);
             }
-            self.metrics.page_bytes.set(self.pages.weight() as i64);
         }
         Ok(pages)
     }
-}
-
-/// Whether the sections from `from` on match their checksums.
-fn are_whole(trailer: &Trailer, from: Section, bytes: &[u8]) -> bool {
-    let sections = [Section::Streams, Section::Info, Section::Directory, Section::Filters].into_iter();
-    let mut rest = bytes;
-    sections.skip_while(|section| *section != from).all(|section| {
-        let extent = trailer.section(section);
-        let (part, behind) = rest.split_at(rest.len().min(extent.stored_len as usize));
-        rest = behind;
-        extent.check(part).is_ok()
-    })
 }
 
 fn parse_footer(object: &DataObject, trailer: &Trailer, bytes: &[u8]) -> Result<Footer, ReadError> {
@@ -295,66 +231,10 @@ fn parse_footer(object: &DataObject, trailer: &Trailer, bytes: &[u8]) -> Result<
     Ok(footer)
 }
 
-fn damaged(object: &DataObject, source: FormatError) -> ReadError {
+pub(super) fn damaged(object: &DataObject, source: FormatError) -> ReadError {
     ReadError::Damaged { path: object.path.clone(), source }
 }
 
 fn stopped(object: &DataObject) -> ReadError {
     ReadError::Stopped { path: object.path.clone() }
-}
-
-/// A cached part of an object's footer.
-#[derive(Clone)]
-pub(super) enum FooterPart {
-    Footer(Arc<OpenObject>),
-    Streams(Arc<StreamTable>),
-    Digests(Arc<WindowDigests>),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Kind {
-    Footer,
-    Streams,
-    Digests,
-}
-
-impl FooterPart {
-    fn kind(&self) -> Kind {
-        match self {
-            FooterPart::Footer(_) => Kind::Footer,
-            FooterPart::Streams(_) => Kind::Streams,
-            FooterPart::Digests(_) => Kind::Digests,
-        }
-    }
-}
-
-#[derive(Clone)]
-pub(super) struct FooterWeight;
-
-impl Weighter<(u64, Kind), FooterPart> for FooterWeight {
-    fn weight(&self, _key: &(u64, Kind), part: &FooterPart) -> u64 {
-        match part {
-            FooterPart::Footer(open) => open.heap_bytes() as u64,
-            FooterPart::Streams(streams) => streams.heap_bytes() as u64,
-            FooterPart::Digests(digests) => digests.heap_bytes() as u64,
-        }
-    }
-}
-
-#[derive(Clone)]
-pub(super) struct PartWeight;
-
-impl Weighter<(u64, u64), Bytes> for PartWeight {
-    fn weight(&self, _key: &(u64, u64), part: &Bytes) -> u64 {
-        part.len() as u64 + 128
-    }
-}
-
-#[derive(Clone)]
-pub(super) struct PageWeight;
-
-impl Weighter<(u64, u32), FilterPage> for PageWeight {
-    fn weight(&self, _key: &(u64, u32), page: &FilterPage) -> u64 {
-        page.heap_bytes() as u64 + 64
-    }
 }

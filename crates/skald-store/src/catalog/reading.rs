@@ -3,14 +3,17 @@
 //! Ingesters report their recently flushed objects to each reader. A listing can be reused as long as those reports reach back to when it
 //! started.
 
+use super::losses::ChainCheck;
 use super::manifests::RETRY_PAUSE;
+use super::mode::Mode;
 use super::slot::Slot;
 use super::swap::covers;
 use super::{CacheSizes, Catalog, DataObject, Metrics, ReadError, Table};
+use crate::hash_chain::chained_days;
 use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
 use crate::{ObjectName, ObjectStore, StoreError, TableId};
 use bytes::Bytes;
-use futures::future::{BoxFuture, join_all};
+use futures::future::{BoxFuture, join, join_all, try_join};
 use parking_lot::Mutex;
 use skald_model::seam::Clock;
 use skald_model::{Day, TenantId, TimeRange, Timestamp, chain};
@@ -73,12 +76,12 @@ impl Catalog {
     /// A catalogue of tables that other processes write, listed on demand. Readers call [`Catalog::tables_beside`].
     pub fn reading(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, queued: ReadQueued) -> Self {
         let reading = ReaderState { queued, listings: Mutex::default() };
-        Catalog { reading: Some(reading), ..Catalog::empty(store, clock, sizes, metrics) }
+        Catalog::empty(store, clock, sizes, metrics, Mode::Querier(reading))
     }
 
     /// Whether readers must pass in the objects reported by ingesters.
     pub fn needs_telling(&self) -> bool {
-        self.reading.is_some()
+        self.mode.reader().is_some()
     }
 
     /// Like [`Catalog::tables`], plus the objects that ingesters reported before this call. A table that has lost objects has a problem.
@@ -87,9 +90,9 @@ impl Catalog {
             return Vec::new();
         }
         let (first, last) = (Day::of(range.start), Day::of(Timestamp(range.end.0 - 1)));
-        let mut tables = match &self.reading {
+        let mut tables = match self.mode.reader() {
             Some(reading) => self.listed_and_reported(reading, tenant, first, last, reported).await,
-            None => self.tables(tenant, range).await,
+            None => self.load_tables(tenant, range, ChainCheck::Alongside).await,
         };
         self.mark_losses(tenant, range, &mut tables).await;
         tables
@@ -194,18 +197,20 @@ impl Catalog {
     }
 
     async fn list_table(&self, id: &TableId) -> Result<(), LoadError> {
-        let TableFiles { listing, manifest } = load_table(self.store.as_ref(), id).await?;
+        let (files, history) = join(load_table(self.store.as_ref(), id), self.read_chain(id)).await;
+        let TableFiles { listing, manifest } = files?;
         self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
         self.install(id, listing, manifest.as_ref());
         self.unconfirmed.add(id.clone());
+        self.confirm_by(id, history.as_ref());
         Ok(())
     }
 
     /// Finds the days of a tenant that have a table.
     async fn list_tenant(&self, tenant: &TenantId) -> Result<Vec<Day>, LoadError> {
         let failed = |source| LoadError::List { table: TableId { tenant: tenant.clone(), day: Day(0) }, source };
-        let days = self.find_days(tenant).await.map_err(failed)?;
-        self.find_chains(tenant).await.map_err(failed)?;
+        let (days, chained) = try_join(self.find_days(tenant), chained_days(self.store.as_ref(), tenant)).await.map_err(failed)?;
+        self.note_chains(tenant, &chained);
         Ok(days)
     }
 
@@ -271,7 +276,7 @@ impl Catalog {
 
     /// Reads a queued object from its ingester. `None` means read it from the store instead.
     pub(super) async fn read_queued(&self, object: &DataObject, ranges: &[Range<u64>]) -> Option<Result<Vec<Bytes>, ReadError>> {
-        let reading = self.reading.as_ref().filter(|_| object.is_queued.load(Ordering::Relaxed))?;
+        let reading = self.mode.reader().filter(|_| object.is_queued.load(Ordering::Relaxed))?;
         let read = (reading.queued)(object.path.clone(), ranges.to_vec()).await;
         if read.is_err() {
             self.misses.fetch_add(1, Ordering::Release);

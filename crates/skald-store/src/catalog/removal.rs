@@ -79,7 +79,7 @@ impl Catalog {
     pub(super) fn withdraw(&self, id: &TableId, gone: &[Arc<DataObject>]) {
         self.change_slot(id, |slot| slot.files.others.extend(gone.iter().map(|object| object.path.clone())));
         self.count_out(gone);
-        if !self.is_shared {
+        if !self.is_shared() {
             self.withdrawn.lock().extend(gone.iter().map(Arc::downgrade));
         }
     }
@@ -110,7 +110,7 @@ impl Catalog {
         let mut free: Vec<(u64, String)> = {
             let retired = self.retired.lock();
             // A footer that was being opened while its object was retired may have been cached after the eviction.
-            retired.iter().for_each(|retired| self.forget(&retired.object));
+            retired.iter().for_each(|retired| self.caches.forget_footer(&retired.object));
             let now = self.clock.monotonic();
             let free = retired.iter().filter(|retired| retired.due <= now && Arc::strong_count(&retired.object) == 1);
             free.map(|retired| (retired.object.id, retired.object.path.clone())).collect()
@@ -221,7 +221,7 @@ impl Catalog {
             return Ok(0);
         }
         // Other processes may keep using an old listing for up to `GRACE`.
-        let delay = if self.is_shared { delay.max(GRACE) } else { delay };
+        let delay = if self.is_shared() { delay.max(GRACE) } else { delay };
         let mut garbage = manifest::garbage(&listing, &kept, now, delay);
         let mut staying = self.retired_names(id);
         staying.extend(garbage.iter().filter(|name| spared.contains(*name)).cloned());

@@ -67,6 +67,11 @@ impl World {
         block_on(Catalog::open(store, self.clock.clone(), sizes, metrics)).expect("the store lists")
     }
 
+    /// Like [`World::open`], for a process whose objects others read.
+    fn open_shared(&self) -> Catalog {
+        Catalog { mode: Mode::Ingester, ..self.open() }
+    }
+
     fn publisher(&self) -> Publisher {
         Publisher { disk: DiskId(7), random: self.random.clone() }
     }
@@ -580,7 +585,7 @@ fn what_another_process_merged_is_found_when_the_store_is_listed_again() {
     let catalog = world.open_bucket();
     world.flush(&catalog, "t", 0..3);
     assert_eq!(live(&catalog, "t").len(), 3);
-    let other = world.open().shared();
+    let other = world.open_shared();
     let begun = world.begin_merge(&other);
     world.end_merge(&other, &begun).expect("it is the first");
     assert_eq!(live(&catalog, "t").len(), 3, "whose files are there for a day");
@@ -593,4 +598,26 @@ fn what_another_process_merged_is_found_when_the_store_is_listed_again() {
     assert_eq!((tidy(), world.rows()), (0, 3));
     world.clock.advance(Duration::from_secs(1));
     assert_eq!((tidy(), world.rows()), (3, 3));
+}
+
+#[test]
+fn a_footer_takes_one_read_or_two_that_share_no_byte() {
+    for (streams, reads) in [(1, 1), (20_000, 2)] {
+        let world = World::new();
+        let catalog = world.open();
+        let (disk, class, generation) = (DiskId(7), "default".to_owned(), Generation(1));
+        let info = ObjectInfo { tenant: tenant("t"), day: DAY, class, disk, generation, part: 0, replaces: Vec::new() };
+        let mut writer = ObjectWriter::new(info, WriterOptions::default()).expect("valid");
+        for stream in 0..streams {
+            let noise = xxhash_rust::xxh3::xxh3_64(&u32::to_le_bytes(stream));
+            let pod = labels(&[("pod", &format!("{stream:05}-{noise:x}"))]);
+            writer.add_stream(&pod, &rows(&[(DAY.start().0 + (noise >> 24) as i64, "line")])).expect("in order");
+        }
+        block_on(catalog.publish(name("t", 1), writer.finish().expect("it has rows"))).expect("the store takes it");
+        let object = live(&catalog, "t").remove(0);
+        let (footer, table) = block_on(catalog.streams_of(&object, &InlinePool)).expect("it is whole");
+        let read = world.store.traffic(Operation::Get);
+        let bytes = if reads == 1 { object.size } else { object.size - footer.streams.offset };
+        assert_eq!((table.len(), read.requests, read.bytes), (streams as usize, reads, bytes));
+    }
 }

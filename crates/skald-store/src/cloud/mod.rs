@@ -21,7 +21,7 @@ pub(crate) use transport::BODY_PER_TIMEOUT;
 
 use crate::bucket::Environment;
 use crate::name::{NAME_LEN_MAX, check_name, check_prefix};
-use crate::remote::ranges::{self, FetchedRange};
+use crate::remote::ranges::{FetchedRange, RangeReader};
 use crate::remote::reason::Reason;
 use crate::{Endpoint, ObjectMeta, ObjectStore, RemoteProblem, RequestMetrics, StoreError};
 use async_trait::async_trait;
@@ -50,6 +50,7 @@ pub(crate) struct CloudStore {
     /// Used without an `Operator`, which would trim the blanks around a name.
     service: Servicer,
     connection: Arc<Connection>,
+    ranges: RangeReader,
     spawner: Arc<dyn Spawner>,
 }
 
@@ -65,7 +66,14 @@ impl CloudStore {
         let http = setup::http_client(connect_timeout, environment)?;
         let credentials = Credentials::new(source, may_ask_metadata, http.clone(), environment, seams);
         let connection = Connection { http, dialect, credentials, request_timeout, prices, clock: seams.clock.clone(), metrics };
-        Ok(CloudStore { url, endpoint, service, connection: Arc::new(connection), spawner: seams.spawner.clone() })
+        Ok(CloudStore {
+            url,
+            endpoint,
+            service,
+            connection: Arc::new(connection),
+            ranges: RangeReader::new(),
+            spawner: seams.spawner.clone(),
+        })
     }
 
     fn key(&self, name: &str) -> Result<String, StoreError> {
@@ -165,7 +173,7 @@ impl ObjectStore for CloudStore {
 
     async fn get_ranges(&self, name: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, StoreError> {
         let key = self.key(name)?;
-        ranges::read(name, &ranges, |range| self.read(name, &key, range)).await
+        self.ranges.read(name, &ranges, |range| self.read(name, &key, range)).await
     }
 
     async fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {

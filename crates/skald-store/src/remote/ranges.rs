@@ -6,9 +6,14 @@ use crate::StoreError;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::ops::Range;
+use tokio::sync::Semaphore;
 
-/// Concurrent range requests per object.
-const GETS_AT_A_TIME: usize = 8;
+/// Concurrent requests that every call may make.
+const GETS_MIN: usize = 4;
+/// Concurrent requests of one call, while there are spare ones.
+const GETS_MAX: usize = 48;
+/// Concurrent requests beyond [`GETS_MIN`] for all calls together. Each takes a connection.
+const SPARE_GETS: usize = 256;
 /// Gaps smaller than this are read through to save a request.
 const GAP_MAX: u64 = 16 << 10;
 /// Maximum bytes per request. Longer ranges are split and fetched in parallel.
@@ -23,28 +28,42 @@ pub(crate) struct FetchedRange {
     pub(crate) size: Option<u64>,
 }
 
-/// Reads `ranges` of the object `name`, as [`crate::ObjectStore::get_ranges`] does. `get` makes one request for a range that is not empty.
-pub(crate) async fn read<F>(name: &str, ranges: &[Range<u64>], get: impl Fn(Range<u64>) -> F) -> Result<Vec<Bytes>, StoreError>
-where
-    F: Future<Output = Result<FetchedRange, StoreError>>,
-{
-    let fetch = |range: Range<u64>| {
-        let request = get(range.clone());
-        async move { Ok::<_, StoreError>((request.await?, range)) }
-    };
-    let mut responses = stream::iter(plan(ranges)).map(fetch).buffered(GETS_AT_A_TIME);
-    let (mut parts, mut end) = (Vec::new(), u64::MAX);
-    while let Some((fetched, range)) = responses.try_next().await? {
-        // A range that starts past the end only bounds the size. The parts after it are not needed.
-        end = end.min(fetched.size.unwrap_or(range.start));
-        parts.push(RangeResponse { start: range.start, bytes: fetched.bytes });
-        if end < range.end {
-            break;
-        }
+/// Makes the range requests of one store.
+pub(crate) struct RangeReader {
+    spare: Semaphore,
+}
+
+impl RangeReader {
+    pub(crate) fn new() -> Self {
+        RangeReader { spare: Semaphore::new(SPARE_GETS) }
     }
-    match ranges.iter().find(|range| range.start > range.end || range.end > end) {
-        Some(wrong) => Err(StoreError::OutOfRange { name: name.to_owned(), end: wrong.end }),
-        None => Ok(ranges.iter().map(|range| assemble(range, &parts)).collect()),
+
+    /// Reads `ranges` of the object `name`, as [`crate::ObjectStore::get_ranges`] does. `get` makes one request for a range that is not empty.
+    pub(crate) async fn read<F>(&self, name: &str, ranges: &[Range<u64>], get: impl Fn(Range<u64>) -> F) -> Result<Vec<Bytes>, StoreError>
+    where
+        F: Future<Output = Result<FetchedRange, StoreError>>,
+    {
+        let fetch = |range: Range<u64>| {
+            let request = get(range.clone());
+            async move { Ok::<_, StoreError>((request.await?, range)) }
+        };
+        // A call never waits for spare requests, since the wait would count against its timeout.
+        let wanted = plan(ranges).take(GETS_MAX).count().saturating_sub(GETS_MIN);
+        let spare: Vec<_> = (0..wanted).map_while(|_| self.spare.try_acquire().ok()).collect();
+        let mut responses = stream::iter(plan(ranges)).map(fetch).buffered(GETS_MIN + spare.len());
+        let (mut parts, mut end) = (Vec::new(), u64::MAX);
+        while let Some((fetched, range)) = responses.try_next().await? {
+            // A range that starts past the end only bounds the size. The parts after it are not needed.
+            end = end.min(fetched.size.unwrap_or(range.start));
+            parts.push(RangeResponse { start: range.start, bytes: fetched.bytes });
+            if end < range.end {
+                break;
+            }
+        }
+        match ranges.iter().find(|range| range.start > range.end || range.end > end) {
+            Some(wrong) => Err(StoreError::OutOfRange { name: name.to_owned(), end: wrong.end }),
+            None => Ok(ranges.iter().map(|range| assemble(range, &parts)).collect()),
+        }
     }
 }
 
@@ -173,6 +192,25 @@ mod tests {
     #[test]
     fn a_range_beyond_any_object_is_planned_without_holding_its_parts() {
         assert_eq!(plan(&[0..OBJECT_LEN_MAX]).next(), Some(0..REQUEST_LEN_MAX));
+    }
+
+    #[test]
+    fn a_call_has_dozens_of_requests_in_flight_and_all_calls_together_a_bounded_number() {
+        let (reader, in_flight) = (RangeReader::new(), std::cell::Cell::new(0));
+        let ranges: Vec<Range<u64>> = (0..100).map(|at| at * MIB..at * MIB + 1).collect();
+        let get = |_| {
+            in_flight.set(in_flight.get() + 1);
+            std::future::pending()
+        };
+        let begin = || {
+            let mut call = Box::pin(reader.read("a", &ranges, get));
+            assert!(futures::FutureExt::now_or_never(&mut call).is_none());
+            (call, in_flight.take())
+        };
+        let calls = [(); 7].map(|()| begin());
+        assert_eq!(calls.each_ref().map(|(_, requests)| *requests), [48, 48, 48, 48, 48, 40, 4]);
+        drop(calls);
+        assert_eq!(begin().1, 48);
     }
 
     proptest! {

@@ -24,7 +24,7 @@ pub use trust::BundleError;
 pub use upload::SINGLE_PUT_MAX;
 
 use crate::name::{NAME_LEN_MAX, check_name, check_prefix};
-use crate::remote::ranges;
+use crate::remote::ranges::RangeReader;
 use crate::{ObjectMeta, ObjectStore, RequestMetrics, StoreError};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -37,6 +37,7 @@ use std::sync::Arc;
 /// A bucket, or a folder in it, as an object store.
 pub struct S3Store {
     requests: Arc<Requests>,
+    ranges: RangeReader,
     spawner: Arc<dyn Spawner>,
 }
 
@@ -61,7 +62,7 @@ impl S3Store {
     pub async fn connect(options: S3Options) -> Result<Self, ConnectError> {
         let S3Options { url, config, credentials, clock, spawner, metrics } = options;
         let connected = client::connect(&config, credentials, clock.clone()).await?;
-        Ok(S3Store { requests: Arc::new(Requests::new(connected, url, &config, clock, metrics)), spawner })
+        Ok(S3Store { requests: Arc::new(Requests::new(connected, url, &config, clock, metrics)), ranges: RangeReader::new(), spawner })
     }
 
     fn check(&self, name: &str) -> Result<(), StoreError> {
@@ -96,7 +97,7 @@ impl ObjectStore for S3Store {
 
     async fn get_ranges(&self, name: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, StoreError> {
         self.check(name)?;
-        ranges::read(name, &ranges, |range| self.requests.get(name, range)).await
+        self.ranges.read(name, &ranges, |range| self.requests.get(name, range)).await
     }
 
     async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {

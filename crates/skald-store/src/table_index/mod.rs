@@ -1,4 +1,4 @@
-//! The index file of a table, read from the store: its core once, rows by range.
+//! The index file of a table, read from the store: a small one whole, a large one's core once and its rows by range.
 
 mod kept;
 mod select;
@@ -21,13 +21,14 @@ use skald_index::{FormatError, Index, Layout, QueryError};
 use skald_model::seam::{CpuPool, WorkDropped, run_on_pool};
 use skald_model::{ErrorKind, Timestamp, chain};
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::Mutex as AsyncMutex;
 use tracing::warn;
 
-/// Size of the first read from a file's end, enough for the core of most indexes.
-const TAIL_BYTES: u64 = 64 * 1024;
+/// Size of the first read from a file's end. It has the whole index of a few thousand streams, or the core of about 20,000.
+const TAIL_BYTES: u64 = 512 << 10;
 /// Selected streams may use 1/n of the index cache.
 const STREAMS_SHARE: u64 = 4;
 
@@ -116,28 +117,15 @@ impl IndexMetrics {
     }
 }
 
-/// Empties the cache when dropped. Open indexes point back to it, so it would never be freed otherwise.
-pub(crate) struct OwnedShelf(pub(crate) Arc<IndexCache>);
-
-impl std::ops::Deref for OwnedShelf {
-    type Target = Arc<IndexCache>;
-
-    fn deref(&self) -> &Arc<IndexCache> {
-        &self.0
-    }
-}
-
-impl Drop for OwnedShelf {
-    fn drop(&mut self) {
-        self.open.clear();
-    }
-}
-
 impl IndexCache {
     pub(crate) fn new(store: Arc<dyn ObjectStore>, bytes: u64, metrics: IndexMetrics) -> Arc<Self> {
         let of_streams = bytes / STREAMS_SHARE;
         let (open, streams) = (cache(256, bytes - of_streams, OpenWeight), cache(1024, of_streams, StreamsWeight));
         Arc::new(IndexCache { store, open, streams, next_id: AtomicU64::new(0), metrics })
+    }
+
+    pub(crate) fn clear(&self) {
+        self.open.clear();
     }
 
     fn show_bytes(&self) {
@@ -170,6 +158,11 @@ impl TableIndex {
         self.size
     }
 
+    /// Whether opening it reads all of it.
+    pub fn is_small(&self) -> bool {
+        self.size <= TAIL_BYTES
+    }
+
     /// Whether it was found to be damaged. If so, all further lookups fail.
     pub fn is_damaged(&self) -> bool {
         self.damaged.load(Ordering::Relaxed)
@@ -194,10 +187,10 @@ impl TableIndex {
             return Ok(open);
         }
         self.cache.metrics.misses.inc();
-        let (layout, core) = self.read_core().await?;
+        let (layout, core, rows) = self.read_core().await?;
         let parsed = run_on_pool(pool, move || Index::open(&layout, core)).await;
         let index = parsed.map_err(|WorkDropped| self.stopped())?.map_err(|source| self.found_damaged(source))?;
-        let open = Arc::new(OpenIndex::new(self.clone(), index));
+        let open = Arc::new(OpenIndex::new(self.clone(), index, rows));
         self.cache.open.insert(self.id, open.clone());
         self.cache.show_bytes();
         Ok(open)
@@ -210,20 +203,18 @@ impl TableIndex {
         self.cache.show_bytes();
     }
 
-    async fn read_core(&self) -> Result<(Layout, Bytes), IndexError> {
-        let tail_start = self.size.saturating_sub(TAIL_BYTES.max(Layout::TAIL_LEN as u64));
+    /// Also returns the rows of a small file.
+    async fn read_core(&self) -> Result<(Layout, Bytes, Option<Bytes>), IndexError> {
+        let tail_start = self.size.saturating_sub(TAIL_BYTES);
         let tail = self.read(tail_start..self.size).await?;
         let layout = Layout::parse(&tail, self.size).map_err(|source| self.found_damaged(source))?;
-        let core = layout.core();
-        if core.start >= tail_start {
-            let core = (core.start - tail_start) as usize..(core.end - tail_start) as usize;
-            return Ok((layout, tail.slice(core)));
-        }
-        let core = self.read(core).await?;
-        Ok((layout, core))
+        let Range { start, end } = layout.core();
+        let before = if start < tail_start { self.read(start..tail_start).await? } else { Bytes::new() };
+        let (rows, core) = tail[..(end - tail_start) as usize].split_at(start.saturating_sub(tail_start) as usize);
+        Ok((layout, [&before[..], core].concat().into(), self.is_small().then(|| Bytes::copy_from_slice(rows))))
     }
 
-    async fn read(&self, range: std::ops::Range<u64>) -> Result<Bytes, IndexError> {
+    async fn read(&self, range: Range<u64>) -> Result<Bytes, IndexError> {
         let failed = |source| IndexError::Store { name: self.name.clone(), source };
         let bytes = self.cache.store.get_range(&self.name, range.clone()).await.map_err(failed)?;
         if bytes.len() as u64 != range.end - range.start {
@@ -269,12 +260,21 @@ pub struct OpenIndex {
     of: Arc<TableIndex>,
     index: Index,
     numbers: HashMap<String, u32>,
+    /// All row blocks, if the file is small.
+    rows: Option<Bytes>,
 }
 
 impl OpenIndex {
-    fn new(of: Arc<TableIndex>, index: Index) -> Self {
+    fn new(of: Arc<TableIndex>, index: Index, rows: Option<Bytes>) -> Self {
         let numbers = (0..).zip(index.objects()).map(|(number, name)| (name.clone(), number)).collect();
-        OpenIndex { of, index, numbers }
+        OpenIndex { of, index, numbers, rows }
+    }
+
+    async fn read_rows(&self, range: Range<u64>) -> Result<Bytes, IndexError> {
+        match &self.rows {
+            Some(rows) => Ok(rows.slice(range.start as usize..range.end as usize)),
+            None => self.of.read(range).await,
+        }
     }
 
     pub fn file(&self) -> &Arc<TableIndex> {
@@ -313,6 +313,6 @@ impl OpenIndex {
     /// Approximate heap usage.
     pub fn heap_bytes(&self) -> usize {
         let numbers: usize = self.numbers.keys().map(|name| name.len() + 48).sum();
-        self.index.heap_bytes() + numbers
+        self.index.heap_bytes() + numbers + self.rows.as_ref().map_or(0, Bytes::len)
     }
 }

@@ -126,7 +126,7 @@ impl IndexSelection {
     /// # Errors
     /// When the read fails or the data is damaged.
     pub async fn read(&self, read: &RowRead, pool: &dyn CpuPool) -> Result<Vec<IndexedStream>, IndexError> {
-        let bytes = self.of.of.read(read.range.clone()).await?;
+        let bytes = self.of.read_rows(read.range.clone()).await?;
         self.of.of.cache.metrics.row_bytes.inc_by(read.bytes());
         let (open, selection, read) = (self.of.clone(), self.selection.clone(), read.clone());
         self.of.ask(pool, move || decode(&open, &selection, &read, &bytes)).await

@@ -13,8 +13,12 @@ fn name(generation: u64) -> ObjectName {
 }
 
 fn world() -> (Arc<FaultyStore>, Arc<TableIndex>) {
+    world_of(STREAMS)
+}
+
+fn world_of(count: usize) -> (Arc<FaultyStore>, Arc<TableIndex>) {
     let mut streams: Vec<(skald_model::Labels, Vec<Reference>)> = Vec::new();
-    for stream in 0..STREAMS {
+    for stream in 0..count {
         let at = Timestamp(stream as i64);
         let of =
             |object| Reference { object, stream: stream as u32, min_time: at, max_time: at, rows: 1, line_bytes: 2, metadata_bytes: 3 };
@@ -63,6 +67,19 @@ fn the_core_is_read_once_and_rows_by_range() {
     let values = block_on(opened.label_values("app", None, &InlinePool)).expect("it is whole");
     assert_eq!(values, LabelValues::Known(vec!["common".to_owned(), "rare".to_owned()]));
     assert_eq!(block_on(opened.label_names(Some(&selection), &InlinePool)).expect("it is whole"), ["app", "pod"]);
+}
+
+#[test]
+fn a_small_index_takes_one_read_and_a_large_core_two_that_share_no_byte() {
+    for (streams, reads) in [(2000, 1), (100_000, 2)] {
+        let (store, index) = world_of(streams);
+        let opened = open(&index);
+        let all = opened.select_all();
+        let rows_bytes = if index.is_small() { 0 } else { all.bytes() };
+        assert_eq!(store.traffic(Operation::Get), crate::Traffic { requests: reads, bytes: index.size() - rows_bytes });
+        let rows = all.reads().iter().flat_map(|read| block_on(all.read(read, &InlinePool)).expect("it is whole"));
+        assert_eq!((rows.count(), store.traffic(Operation::Get).bytes), (streams, index.size()));
+    }
 }
 
 #[test]

@@ -1,4 +1,7 @@
 //! Decides when to fetch a whole object into the cache (the rent-or-buy problem).
+//!
+//! A copy only saves the reads that come again. So a range that was read before is charged in full, with the overhead of its request, and a
+//! new one at half its bytes. Reading all of an object once, in however many pieces, does not fetch it a second time.
 
 use super::Tier;
 use crate::ObjectName;
@@ -6,15 +9,19 @@ use parking_lot::Mutex;
 use quick_cache::unsync::Cache;
 use skald_block::Trailer;
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Maximum objects whose reads are tracked.
 const OBJECTS_MAX: usize = 64 * 1024;
+/// Maximum ranges that are remembered, of all objects together.
+const RANGES_MAX: usize = 128 * 1024;
 /// Maximum running or queued fetches. Other objects are reconsidered on later reads.
 const FILLS_MAX: usize = 64;
-/// Overhead charged per request: roughly the bytes that could be transferred during its latency. Capped at an eighth of the object's size.
+/// Overhead charged per repeated request: roughly the bytes that could be transferred during its latency. Capped at an eighth of the object's size.
 const REQUEST_COST: u64 = 256 * 1024;
 /// Bytes per semaphore permit.
 const UNIT: u64 = 64 * 1024;
@@ -22,6 +29,8 @@ const UNIT: u64 = 64 * 1024;
 /// Tracks remote reads per object.
 pub(super) struct Reads {
     objects: Mutex<Cache<String, Read>>,
+    /// Hashes of the ranges that were read, with their objects' names.
+    ranges: Mutex<Cache<u64, ()>>,
     filling: Mutex<HashSet<String>>,
     memory: Arc<Semaphore>,
     memory_max: u64,
@@ -30,8 +39,8 @@ pub(super) struct Reads {
 #[derive(Clone, Copy)]
 struct Read {
     size: u64,
-    /// Bytes read, plus request overhead.
-    bytes: u64,
+    /// What its reads were charged, in bytes.
+    cost: u64,
 }
 
 impl Reads {
@@ -39,6 +48,7 @@ impl Reads {
         let permits = memory_max.div_ceil(UNIT).min(Semaphore::MAX_PERMITS as u64).min(u64::from(u32::MAX));
         Reads {
             objects: Mutex::new(Cache::new(OBJECTS_MAX)),
+            ranges: Mutex::new(Cache::new(RANGES_MAX)),
             filling: Mutex::default(),
             memory: Arc::new(Semaphore::new(permits as usize)),
             memory_max: permits * UNIT,
@@ -49,25 +59,42 @@ impl Reads {
     pub(super) fn note_size(&self, name: &str, size: u64) {
         let mut objects = self.objects.lock();
         if objects.peek(name).is_none() {
-            objects.insert(name.to_owned(), Read { size, bytes: 0 });
+            objects.insert(name.to_owned(), Read { size, cost: 0 });
         }
     }
 
     /// Records a remote read. Returns the object's size when it is time to fetch it whole, which this caller alone must then do.
-    pub(super) fn note(&self, name: &str, bytes: u64, requests: u64) -> Option<u64> {
+    pub(super) fn note(&self, name: &str, ranges: &[Range<u64>]) -> Option<u64> {
         let size = {
             let mut objects = self.objects.lock();
             let mut read = objects.get_mut(name)?;
-            let cost = bytes.saturating_add(requests.saturating_mul(REQUEST_COST.min(read.size / 8)));
-            read.bytes = read.bytes.saturating_add(cost);
-            if read.bytes < read.size || read.size > self.memory_max {
+            read.cost = read.cost.saturating_add(self.charge(name, read.size, ranges));
+            if read.cost < read.size || read.size > self.memory_max {
                 return None;
             }
-            read.bytes = 0;
+            read.cost = 0;
             read.size
         };
         let mut filling = self.filling.lock();
         (filling.len() < FILLS_MAX && filling.insert(name.to_owned())).then_some(size)
+    }
+
+    /// Remembers `ranges` of an object of `size` bytes, and returns their cost. Ranges that touch share a request.
+    fn charge(&self, name: &str, size: u64, ranges: &[Range<u64>]) -> u64 {
+        let mut known = self.ranges.lock();
+        let (mut cost, mut repeated_up_to) = (0, None);
+        for range in ranges {
+            let (key, bytes) = (xxh3_64_with_seed(name.as_bytes(), range.start.rotate_left(32) ^ range.end), range.end - range.start);
+            if known.get(&key).is_none() {
+                known.insert(key, ());
+                cost += bytes / 2;
+            } else if repeated_up_to.replace(range.end) == Some(range.start) {
+                cost += bytes;
+            } else {
+                cost += bytes + REQUEST_COST.min(size / 8);
+            }
+        }
+        cost
     }
 }
 
@@ -105,40 +132,43 @@ impl Tier {
 }
 
 #[cfg(test)]
+#[expect(clippy::single_range_in_vec_init, reason = "a read is a list of ranges")]
 mod tests {
     use super::*;
 
-    #[test]
-    fn requests_count_too() {
-        let reads = Reads::new(1 << 20);
-        reads.note_size("a", 800);
-        assert_eq!(reads.note("a", 0, 7), None);
-        assert_eq!(reads.note("a", 0, 1), Some(800));
-        let large = 8 * REQUEST_COST * 10;
-        let reads = Reads::new(large);
-        reads.note_size("b", large);
-        assert_eq!(reads.note("b", 0, 79), None);
-        assert_eq!(reads.note("b", 0, 1), Some(large));
+    /// How many times the ranges are read, one by one, before an object of `size` bytes is fetched. At most 100.
+    fn passes(size: u64, ranges: &[Range<u64>]) -> Option<usize> {
+        let reads = Reads::new(1 << 30);
+        reads.note_size("a", size);
+        (1..=100).find(|_| ranges.chunks(1).any(|range| reads.note("a", range).is_some()))
     }
 
     #[test]
-    fn an_object_is_fetched_once_as_many_bytes_were_read_as_it_has() {
+    fn only_reads_that_come_again_fetch_an_object() {
+        let size = 64 << 20;
+        let all: Vec<Range<u64>> = (0..4096).map(|piece| piece << 14..(piece + 1) << 14).collect();
+        assert_eq!(passes(size, &all), Some(2));
+        assert_eq!(passes(size, &[0..size]), Some(2));
+        assert_eq!(passes(size, &all[..10]), Some(26), "requests count");
+        assert_eq!(passes(800, &[0..1]), Some(9), "for at most an eighth of a small object");
+        assert_eq!(passes((1 << 30) + 1, &[0..1 << 30]), None, "it is too large for the memory");
+    }
+
+    #[test]
+    fn ranges_that_never_repeat_fetch_an_object_after_twice_its_bytes() {
         let reads = Reads::new(1 << 20);
-        assert_eq!(reads.note("a", 1000, 0), None, "nobody said how large it is");
+        reads.note_size("a", 1000);
+        assert_eq!((1..100).find(|at| reads.note("a", &[*at..at + 100]).is_some()), Some(20));
+    }
+
+    #[test]
+    fn one_caller_fetches_an_object_of_a_known_size() {
+        let reads = Reads::new(1 << 20);
+        let read = || reads.note("a", &[0..50, 50..100]);
+        assert_eq!([read(), read()], [None, None], "nobody said how large it is");
         reads.note_size("a", 100);
-        reads.note_size("a", 100);
-        assert_eq!(reads.note("a", 60, 0), None);
-        assert_eq!(reads.note("a", 39, 0), None);
-        assert_eq!(reads.note("a", 1, 0), Some(100));
-        assert_eq!(reads.note("a", 100, 0), None, "it is being fetched");
+        assert_eq!([read(), read(), read()], [None, Some(100), None]);
         reads.filling.lock().remove("a");
-        assert_eq!(reads.note("a", 100, 0), Some(100), "it did not come to stay");
-    }
-
-    #[test]
-    fn an_object_that_is_too_large_for_the_memory_is_never_fetched() {
-        let reads = Reads::new(1 << 20);
-        reads.note_size("a", (1 << 20) + 1);
-        assert_eq!(reads.note("a", 10 << 20, 0), None);
+        assert_eq!(read(), Some(100), "it did not come to stay");
     }
 }

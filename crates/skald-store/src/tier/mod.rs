@@ -4,8 +4,8 @@
 //!   folder, so existing objects are uploaded once a remote store is configured.
 //! - **Cache**, `<data_dir>/cache`: whole objects, as many as fit. May be emptied at any time.
 //!
-//! Reads try the queue, then the cache, then the remote store. An object is fetched whole once its remote reads, plus an overhead per
-//! request, add up to its size. This transfers at most twice as much as the best choice in hindsight.
+//! Reads try the queue, then the cache, then the remote store. An object is fetched whole once the reads that it would have saved add
+//! up to its size.
 
 mod cache;
 mod fill;
@@ -172,8 +172,8 @@ impl Tier {
     }
 
     /// Records a remote read, and fetches the whole object once that pays off.
-    fn note_remote_read(&self, name: &str, bytes: u64, requests: u64) {
-        let Some(size) = self.0.reads.note(name, bytes, requests) else { return };
+    fn note_remote_read(&self, name: &str, ranges: &[Range<u64>]) {
+        let Some(size) = self.0.reads.note(name, ranges) else { return };
         let tier = self.clone();
         let name = name.to_owned();
         self.0.seams.spawner.spawn("cache-fill", Box::pin(async move { tier.fill(name, size).await }));
@@ -199,19 +199,18 @@ impl ObjectStore for Tier {
         if let Some(parts) = parts {
             return parts.map(|mut parts| parts.pop().unwrap_or_default());
         }
-        let read = self.0.metrics.served(ReadSource::Remote, self.0.remote.get_range(name, range).await.map(|bytes| vec![bytes]))?;
-        let bytes = read.into_iter().next().unwrap_or_default();
-        self.note_remote_read(name, bytes.len() as u64, 1);
-        Ok(bytes)
+        let read = self.0.remote.get_range(name, range.clone()).await;
+        let mut parts = self.0.metrics.served(ReadSource::Remote, read.map(|bytes| vec![bytes]))?;
+        self.note_remote_read(name, &[range]);
+        Ok(parts.pop().unwrap_or_default())
     }
 
     async fn get_ranges(&self, name: &str, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, StoreError> {
         if let Some(parts) = self.get_near(name, &ranges).await {
             return parts;
         }
-        let requests = 1 + ranges.windows(2).filter(|pair| pair[0].end != pair[1].start).count() as u64;
-        let read = self.0.metrics.served(ReadSource::Remote, self.0.remote.get_ranges(name, ranges).await)?;
-        self.note_remote_read(name, read.iter().map(|part| part.len() as u64).sum(), requests);
+        let read = self.0.metrics.served(ReadSource::Remote, self.0.remote.get_ranges(name, ranges.clone()).await)?;
+        self.note_remote_read(name, &ranges);
         Ok(read)
     }
 

@@ -162,18 +162,18 @@ fn a_reader_finds_an_object_while_it_leaves_the_queue() {
 }
 
 #[test]
-fn an_object_read_as_often_as_it_is_large_comes_into_the_cache() {
+fn an_object_that_is_read_again_comes_into_the_cache() {
     let setup = Setup::new();
     let (tier, object) = (setup.open(), object(1));
     let size = object.bytes.len() as u64;
     setup.run(setup.remote.put(&name(1), object.bytes.clone())).expect("put");
     tier.note_size(&name(1), size);
-    setup.run(tier.get_ranges(&name(1), vec![0..size / 4, size / 4..size / 2])).expect("read");
-    setup.run(tier.get_range(&name(1), 0..1)).expect("read");
-    setup.run(tier.get_range(&name(1), 0..1)).expect("read");
-    assert_eq!(setup.remote_reads(), 3, "not yet: half of its bytes, and three requests of eight");
-    setup.run(tier.get_range(&name(1), 0..8)).expect("read");
-    assert_eq!(setup.remote_reads(), 5, "the read, and the whole object");
+    for piece in 0..20 {
+        setup.run(tier.get_range(&name(1), piece * size / 20..(piece + 1) * size / 20)).expect("read");
+    }
+    assert_eq!(setup.remote_reads(), 20, "not yet: every byte was read once");
+    setup.run(tier.get_ranges(&name(1), (0..4).map(|at| at * size / 4..(at * 5 + 1) * size / 20).collect())).expect("read");
+    assert_eq!(setup.remote_reads(), 22, "the read, and the whole object");
     setup.remote.inject(Fault::Fail.always());
     assert_eq!(setup.read(&tier, &name(1), &object), object.bytes);
     drop(tier);
@@ -187,6 +187,7 @@ fn an_object_that_arrives_damaged_does_not_come_into_the_cache() {
         let setup = Setup::new();
         let (tier, object) = (setup.open(), object(1));
         setup.run(setup.remote.put(&name(1), object.bytes.clone())).expect("put");
+        setup.read(&tier, &name(1), &object);
         setup.remote.inject(fault.on(Operation::Get).after(1).times(1));
         setup.read(&tier, &name(1), &object);
         assert!(!tier.0.cache.knows(&name(1)), "{fault:?}");

@@ -48,8 +48,8 @@ impl Bucket {
         config.memory_limit = ByteSize(32 * 6000);
         self.world.spawner.run(async {
             let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
-            let opened = Catalog::open_bucket(self.store.clone(), seams.clock.clone(), sizes, metrics, None, Vec::new()).await;
-            let catalog = Arc::new(opened.expect("memory works").shared());
+            let opened = Catalog::open_for_compactor(self.store.clone(), seams.clock.clone(), sizes, metrics).await;
+            let catalog = Arc::new(opened.expect("memory works"));
             let mut compactor = Compactor::new(CompactorDependencies {
                 config: Arc::new(config),
                 limits: Arc::new(Limits::default()),

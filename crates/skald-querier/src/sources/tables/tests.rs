@@ -1,3 +1,6 @@
+mod cold;
+
+use crate::Querier;
 use crate::testing::{WatchedStore, World, tenant};
 use axum::body::Body;
 use axum::http::Request;
@@ -25,19 +28,20 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 
 /// The response to a request from tenant `t`, without stats.
 fn ask(world: &World, path: &str, parameters: &[(&str, &str)]) -> Value {
+    block_on(ask_querier(&world.querier, path, parameters))
+}
+
+async fn ask_querier(querier: &Querier, path: &str, parameters: &[(&str, &str)]) -> Value {
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish();
     let request = Request::get(format!("/loki/api/v1/{path}?{query}")).header("x-scope-orgid", "t").body(Body::empty()).expect("a request");
-    block_on(async {
-        let answer =
-            identified(world.querier.routes(), world.querier.config().auth_enabled).oneshot(request).await.expect("routers do not fail");
-        let status = answer.status();
-        let body = answer.into_body().collect().await.expect("in memory").to_bytes();
-        let mut json: Value = serde_json::from_slice(&body).unwrap_or_else(|_| panic!("{status} {}", String::from_utf8_lossy(&body)));
-        if let Some(data) = json["data"].as_object_mut() {
-            data.remove("stats");
-        }
-        json
-    })
+    let answer = identified(querier.routes(), querier.config().auth_enabled).oneshot(request).await.expect("routers do not fail");
+    let status = answer.status();
+    let body = answer.into_body().collect().await.expect("in memory").to_bytes();
+    let mut json: Value = serde_json::from_slice(&body).unwrap_or_else(|_| panic!("{status} {}", String::from_utf8_lossy(&body)));
+    if let Some(data) = json["data"].as_object_mut() {
+        data.remove("stats");
+    }
+    json
 }
 
 const SELECTORS: [&str; 8] = [
@@ -257,7 +261,7 @@ fn only_objects_with_wanted_streams_are_opened() {
 }
 
 #[test]
-fn an_index_is_asked_for_the_same_streams_once() {
+fn a_small_index_is_read_once() {
     let mut world = world();
     large(&mut world, 9);
     world.index(&tenant("t"));
@@ -267,10 +271,10 @@ fn an_index_is_asked_for_the_same_streams_once() {
         assert!(found["data"]["result"].as_array().is_some_and(|result| !result.is_empty()), "{query}: {found}");
         world.store.take_reads().iter().filter(|(name, _)| name.contains("/index/")).count()
     };
-    assert!(index_reads(r#"{app="a"}"#, (0, 5000)) > 0);
+    assert_eq!(index_reads(r#"{app="a"}"#, (0, 5000)), 1);
     assert_eq!(index_reads(r#"{app="a"}"#, (3000, 60_000)), 0, "a later range");
     assert_eq!(index_reads(r#"{app="a"} |= "a""#, (0, DAY)), 0, "another filter");
-    assert!(index_reads(r#"{app="b"}"#, (0, DAY)) > 0, "another selector");
+    assert_eq!(index_reads(r#"{app="b"}"#, (0, DAY)), 0, "another selector");
 }
 
 #[test]

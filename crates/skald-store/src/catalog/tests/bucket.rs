@@ -8,7 +8,7 @@ impl World {
     pub(super) fn open_bucket(&self) -> Catalog {
         let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
         let metrics = Metrics::register(&mut Default::default(), sizes);
-        block_on(Catalog::open_bucket(self.store.clone(), self.clock.clone(), sizes, metrics, Some(DiskId(7)), Vec::new()))
+        block_on(Catalog::open_bucket(self.store.clone(), self.clock.clone(), sizes, metrics, DiskId(7), Vec::new()))
             .expect("the store lists")
     }
 
@@ -97,7 +97,7 @@ fn tidying_with_an_old_manifest_does_not_undo_the_merge_of_another_process() {
     let stale = world.open_bucket();
     world.flush(&stale, "t", 0..2);
     drop(world.begin_merge(&stale));
-    let other = world.open().shared();
+    let other = world.open_shared();
     world.flush(&other, "t", 2..3);
     world.merge(&other);
     world.clock.advance(ABANDONED_AFTER);

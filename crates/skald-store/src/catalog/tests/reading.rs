@@ -199,6 +199,50 @@ fn a_merge_between_the_listing_and_the_chain_is_no_loss() {
 }
 
 #[test]
+fn table_and_chain_are_read_in_the_same_two_round_trips() {
+    let world = World::new();
+    let writer = sealed(&world);
+    world.merge(&writer);
+    block_on(writer.record(&table("t"))).expect("in memory");
+    let (catalogs, trip) = ([world.open_bucket(), reader(&world, &Arc::default())], Duration::from_millis(30));
+    world.store.inject(Fault::Slow(trip).always());
+    for catalog in catalogs {
+        let (begun, before) = (world.clock.monotonic(), world.store.requests());
+        let (tenant, reported) = (tenant("t"), reported(&[], 7200));
+        let found = world.clock.drive(join_all((0..3).map(|_| catalog.tables_beside(&tenant, DAY.range(), &reported))));
+        assert!(found.iter().all(|tables| tables[0].objects.len() == 1 && tables[0].problem.is_none()));
+        assert_eq!((world.clock.monotonic() - begun, world.store.requests() - before), (2 * trip, 4));
+        assert_eq!(catalog.unconfirmed_tables(), []);
+    }
+}
+
+#[test]
+fn a_listing_in_the_background_confirms_today_and_yesterday() {
+    for (days_later, unconfirmed) in [(1, 0), (2, 1)] {
+        let world = World::new();
+        sealed(&world);
+        world.clock.advance(Duration::from_secs(days_later * 86_400));
+        let catalog = world.open_bucket();
+        block_on(catalog.list_more());
+        assert_eq!(catalog.unconfirmed_tables().len(), unconfirmed);
+    }
+}
+
+#[test]
+fn a_chain_that_is_older_than_the_listing_beside_it_is_no_loss() {
+    let world = World::new();
+    let (writer, catalog, owner) = (sealed(&world), world.open_bucket(), tenant("t"));
+    world.store.inject(Fault::Hang.on(Operation::List).inside("t/").times(1));
+    let nothing = ReportedObjects::NOTHING;
+    let mut asking = Box::pin(catalog.tables_beside(&owner, DAY.range(), &nothing));
+    assert!(futures::FutureExt::now_or_never(&mut asking).is_none());
+    world.merge(&writer);
+    world.store.release();
+    let tables = block_on(asking);
+    assert_eq!((tables[0].objects.len(), tables[0].problem.is_none(), catalog.unconfirmed_tables()), (1, true, vec![]));
+}
+
+#[test]
 fn a_loss_is_no_problem_for_a_range_long_after_the_object_was_sealed() {
     let world = World::new();
     sealed(&world);
@@ -212,12 +256,14 @@ fn a_loss_is_no_problem_for_a_range_long_after_the_object_was_sealed() {
 fn a_chain_that_does_not_come_delays_one_query_a_little() {
     let world = World::new();
     sealed(&world);
-    let (catalog, begun) = (world.open(), world.clock.monotonic());
     world.store.inject(Fault::Hang.on(Operation::Get).inside("~chain/"));
-    for _ in 0..2 {
-        assert_eq!(world.clock.drive(catalog.tables_beside(&tenant("t"), DAY.range(), &ReportedObjects::NOTHING))[0].objects.len(), 2);
+    for catalog in [world.open(), world.open_bucket(), reader(&world, &Arc::default())] {
+        let begun = world.clock.monotonic();
+        for _ in 0..2 {
+            assert_eq!(world.clock.drive(catalog.tables_beside(&tenant("t"), DAY.range(), &ReportedObjects::NOTHING))[0].objects.len(), 2);
+        }
+        assert_eq!(world.clock.monotonic() - begun, Duration::from_secs(5));
     }
-    assert_eq!(world.clock.monotonic() - begun, Duration::from_secs(5));
 }
 
 #[test]
