@@ -4,7 +4,6 @@ SHELL := /bin/bash
 CARGO ?= cargo
 # By `--bin`: `-p` would choose other features and compile the dependencies again.
 CLUSTER := --bin skald $(addprefix --bin skald-,distributor ingester querier compactor ruler)
-SKIPPED := $(abspath $(or $(CARGO_TARGET_DIR),target))/skipped-tests
 
 .PHONY: help run run-agent cluster chaos check test sim kubernetes fuzz props bench bench-access yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
 
@@ -46,17 +45,7 @@ check: ## Format, clippy with warnings denied, docs, dependency policy, Python s
 	scripts/workflow-lint.sh
 
 test: ## Run all tests: unit, property, golden, fault, end-to-end, package and chart. Installs servers for S3, GCS, Azure and OIDC, etcd, exporters and Chromium into .tools.
-	scripts/s3-server.sh > /dev/null
-	scripts/otlp-exporter.sh > /dev/null
-	scripts/log-senders.sh > /dev/null
-	@# A test that needs one of these reports why it is missing.
-	-@for tool in gcs-server azure-server etcd alertmanager prometheus oidc-provider chromium; do scripts/$$tool.sh > /dev/null; done
-	@mkdir -p $(dir $(SKIPPED)) && : > $(SKIPPED)
-	SKALD_SKIPPED=$(SKIPPED) $(CARGO) test --workspace --all-targets
-	$(CARGO) test --workspace --doc --quiet
-	scripts/package-test.sh $(or $(CARGO_TARGET_DIR),target)/debug
-	scripts/helm-check.sh $(or $(CARGO_TARGET_DIR),target)/debug
-	@echo "tests skipped on this machine: $$(wc -l < $(SKIPPED))"; sort $(SKIPPED)
+	CARGO="$(CARGO)" scripts/test.sh
 
 sim: ## Long crash simulations: power cuts and kills over many seeds (SEEDS=n).
 	SKALD_SIM_SEEDS=$(or $(SEEDS),2000) $(CARGO) test --release -p skald-sim -p skald-wal -p skald-store
