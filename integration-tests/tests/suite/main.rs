@@ -14,6 +14,7 @@ mod differential;
 mod directions;
 mod dry_runs;
 mod examples;
+mod export;
 mod faults;
 mod golden;
 mod grafana;

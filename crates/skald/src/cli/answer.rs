@@ -21,6 +21,16 @@ struct Data {
     result: Value,
     #[serde(default)]
     stats: Value,
+    page: Option<PageEnd>,
+}
+
+/// Where the answer to a request with a cursor ends.
+#[derive(Debug, Deserialize)]
+pub struct PageEnd {
+    /// Whether entries follow.
+    pub more: bool,
+    /// The cursor of the last entry.
+    pub last: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -35,6 +45,8 @@ pub struct QueryAnswer {
     pub result: QueryResult,
     /// Query statistics.
     pub stats: Value,
+    /// `None` unless a cursor was sent, to a server that knows them.
+    pub page_end: Option<PageEnd>,
 }
 
 #[derive(Debug)]
@@ -64,7 +76,7 @@ impl QueryAnswer {
             "streams" => QueryResult::Entries(read_streams(data.result)?),
             _ => QueryResult::Samples(data.result),
         };
-        Ok(QueryAnswer { warnings, result, stats: data.stats })
+        Ok(QueryAnswer { warnings, result, stats: data.stats, page_end: data.page })
     }
 }
 

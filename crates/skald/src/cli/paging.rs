@@ -1,21 +1,23 @@
 //! Pages through a time range without losing or repeating an entry.
 
-use super::answer::Entry;
+use super::answer::{Entry, PageEnd};
 use super::error::CliError;
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::HashMap;
 
 /// The next request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
     pub range: TimeRange,
     pub limit: u64,
+    pub cursor: Option<String>,
 }
 
 /// Pagination state.
 ///
 /// Each page starts at the previous page's last timestamp, because more entries may share it. Entries already seen are recognised by labels
-/// and line, and skipped.
+/// and line, and skipped. If they fill a page, the rest of that timestamp is read by cursor. Cursors are not used sooner, because they
+/// do not keep the order in which the lines of one timestamp arrived.
 #[derive(Debug)]
 pub struct Paging {
     /// The remaining range.
@@ -30,6 +32,8 @@ pub struct Paging {
     /// Entries seen at the last timestamp, with their counts.
     seen: HashMap<(Labels, String), u64>,
     seen_at: Option<Timestamp>,
+    /// While the last timestamp is read by cursor, that of the last page.
+    cursor: Option<String>,
     done: bool,
 }
 
@@ -37,7 +41,17 @@ impl Paging {
     /// A `limit` of 0 means no limit.
     pub fn new(range: TimeRange, forward: bool, batch: u32, limit: u64) -> Self {
         let wanted = if limit == 0 { u64::MAX } else { limit };
-        Paging { range, forward, thinned: false, batch: u64::from(batch), wanted, seen: HashMap::new(), seen_at: None, done: false }
+        Paging {
+            range,
+            forward,
+            thinned: false,
+            batch: u64::from(batch),
+            wanted,
+            seen: HashMap::new(),
+            seen_at: None,
+            cursor: None,
+            done: false,
+        }
     }
 
     /// Sets whether the query has a minimum interval between entries. If so, paging ends when a page has nothing new.
@@ -48,23 +62,51 @@ impl Paging {
     /// The next request, or `None` when done.
     ///
     /// # Errors
-    /// [`CliError::BatchTooSmall`] if entries with one timestamp fill a whole page, so paging cannot advance.
+    /// [`CliError::BatchTooSmall`] if a query with an interval cannot advance.
     pub fn next_page(&self) -> Result<Option<Page>, CliError> {
         if self.done {
             return Ok(None);
         }
         let seen = self.seen.values().sum();
-        match (self.seen_at, self.batch <= seen) {
-            (Some(at), true) => Err(CliError::BatchTooSmall { batch: self.batch as usize, at: at.0 }),
-            _ => Ok(Some(Page { range: self.range, limit: self.batch.min(self.wanted.saturating_add(seen)) })),
+        let limit = self.batch.min(self.wanted.saturating_add(seen));
+        match self.seen_at.filter(|_| self.batch <= seen || self.cursor.is_some()) {
+            None => Ok(Some(Page { range: self.range, limit, cursor: None })),
+            Some(at) if self.thinned => Err(self.too_small(at)),
+            Some(at) => {
+                let cursor = Some(self.cursor.clone().unwrap_or_else(|| "start".to_owned()));
+                Ok(Some(Page { range: TimeRange::new(at, Timestamp(at.0.saturating_add(1))), limit, cursor }))
+            }
         }
     }
 
     /// Takes the response to `page` and returns its new entries in query order.
     ///
     /// # Errors
-    /// [`CliError::BatchTooSmall`] when a full page holds nothing new.
-    pub fn take(&mut self, page: &Page, mut entries: Vec<Entry>) -> Result<Vec<Entry>, CliError> {
+    /// [`CliError::BatchTooSmall`] when a full page holds nothing new, or a cursor is needed and the server has ignored it.
+    pub fn take(&mut self, page: &Page, entries: Vec<Entry>, end: Option<PageEnd>) -> Result<Vec<Entry>, CliError> {
+        match (&page.cursor, end) {
+            (None, _) => self.take_by_time(page, entries),
+            (Some(_), Some(end)) => Ok(self.take_by_cursor(page, entries, end)),
+            (Some(_), None) => Err(self.too_small(page.range.start)),
+        }
+    }
+
+    fn take_by_cursor(&mut self, page: &Page, mut entries: Vec<Entry>, end: PageEnd) -> Vec<Entry> {
+        entries.retain(|entry| !is_repeat(&mut self.seen, entry));
+        self.keep_wanted(&mut entries);
+        self.cursor = end.last.filter(|_| end.more);
+        if self.cursor.is_none() {
+            self.seen.clear();
+            match self.forward {
+                true => self.range.start = page.range.end,
+                false => self.range.end = page.range.start,
+            }
+        }
+        self.done = self.wanted == 0 || self.range.is_empty();
+        entries
+    }
+
+    fn take_by_time(&mut self, page: &Page, mut entries: Vec<Entry>) -> Result<Vec<Entry>, CliError> {
         let full = entries.len() as u64 >= page.limit;
         match self.forward {
             true => entries.sort_by_key(|entry| entry.at),
@@ -72,17 +114,25 @@ impl Paging {
         }
         let (at, mut repeats) = (self.seen_at, self.seen.clone());
         entries.retain(|entry| Some(entry.at) != at || !is_repeat(&mut repeats, entry));
-        entries.truncate(usize::try_from(self.wanted).unwrap_or(usize::MAX));
-        if self.wanted != u64::MAX {
-            self.wanted -= entries.len() as u64;
-        }
+        self.keep_wanted(&mut entries);
         match (entries.last(), at) {
-            (None, Some(at)) if full => return Err(CliError::BatchTooSmall { batch: self.batch as usize, at: at.0 }),
+            (None, Some(at)) if full => return Err(self.too_small(at)),
             (None, _) => self.done = true,
             (Some(last), _) => self.advance(last.at, &entries),
         }
         self.done |= (!full && !self.thinned) || self.wanted == 0 || self.range.is_empty();
         Ok(entries)
+    }
+
+    fn keep_wanted(&mut self, entries: &mut Vec<Entry>) {
+        entries.truncate(usize::try_from(self.wanted).unwrap_or(usize::MAX));
+        if self.wanted != u64::MAX {
+            self.wanted -= entries.len() as u64;
+        }
+    }
+
+    fn too_small(&self, at: Timestamp) -> CliError {
+        CliError::BatchTooSmall { batch: self.batch as usize, at: at.0 }
     }
 
     fn advance(&mut self, last: Timestamp, entries: &[Entry]) {
@@ -111,88 +161,4 @@ fn is_repeat(repeats: &mut HashMap<(Labels, String), u64>, entry: &Entry) -> boo
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn entry(stream: &str, at: i64, line: &str) -> Entry {
-        Entry { labels: Labels::from_pairs([("s", stream)]).expect("one name"), at: Timestamp(at), line: line.to_owned() }
-    }
-
-    /// Answers a page from `stored` as a server does.
-    fn answer(stored: &[Entry], page: &Page, forward: bool) -> Vec<Entry> {
-        let mut found: Vec<Entry> = stored.iter().filter(|e| page.range.contains(e.at)).cloned().collect();
-        found.sort_by_key(|e| if forward { e.at.0 } else { -e.at.0 });
-        found.truncate(page.limit as usize);
-        // Stream by stream, as in an answer.
-        found.sort_by(|a, b| a.labels.cmp(&b.labels));
-        found
-    }
-
-    fn walk(stored: &[Entry], forward: bool, batch: u32, limit: u64) -> Result<Vec<Entry>, CliError> {
-        let mut paging = Paging::new(TimeRange::new(Timestamp(0), Timestamp(1000)), forward, batch, limit);
-        let mut all = Vec::new();
-        while let Some(page) = paging.next_page()? {
-            all.extend(paging.take(&page, answer(stored, &page, forward))?);
-        }
-        Ok(all)
-    }
-
-    #[test]
-    fn every_entry_comes_once_whatever_the_batch() {
-        let stored: Vec<Entry> =
-            (0..60).flat_map(|i| [entry("a", i / 3, "same"), entry("b", i / 3, "same"), entry("a", i / 4, &format!("line {i}"))]).collect();
-        for forward in [true, false] {
-            for batch in [11, 12, 13, 50, 179, 180, 181, 1000] {
-                let mut got = walk(&stored, forward, batch, 0).expect("no time fills a batch");
-                assert!(got.is_sorted_by_key(|e| if forward { e.at.0 } else { -e.at.0 }));
-                let key = |e: &Entry| (e.at, e.labels.clone(), e.line.clone());
-                got.sort_by_key(key);
-                let mut want = stored.clone();
-                want.sort_by_key(key);
-                assert_eq!(got, want, "forward {forward}, batch {batch}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_limit_is_kept_across_pages() {
-        let stored: Vec<Entry> = (0..100).map(|i| entry("a", i / 2, &i.to_string())).collect();
-        for (batch, limit) in [(10, 1), (10, 10), (10, 25), (7, 99), (7, 500)] {
-            assert_eq!(walk(&stored, true, batch, limit).expect("fits").len() as u64, limit.min(100), "{batch} {limit}");
-        }
-        let newest = walk(&stored, false, 3, 5).expect("fits");
-        assert_eq!(newest.iter().map(|e| e.at.0).collect::<Vec<_>>(), [49, 49, 48, 48, 47]);
-    }
-
-    #[test]
-    fn a_time_that_fills_a_batch_is_an_error_and_a_larger_batch_helps() {
-        let stored: Vec<Entry> = (0..10_000).map(|i| entry("a", 5, &i.to_string())).collect();
-        let error = walk(&stored, true, 1000, 0).expect_err("a page cannot get past");
-        assert!(error.to_string().contains("--batch"));
-        assert_eq!(walk(&stored, true, 10_001, 0).expect("fits").len(), 10_000);
-        assert_eq!(walk(&stored, true, 10_000, 10_000).expect("wanted no more").len(), 10_000);
-    }
-
-    #[test]
-    fn nothing_found_ends_the_walk() {
-        assert_eq!(walk(&[], true, 10, 0).expect("empty"), []);
-    }
-
-    #[test]
-    fn a_short_page_of_entries_with_a_distance_is_not_the_last() {
-        let stored: Vec<Entry> = (0..600).map(|i| entry("a", i, "")).collect();
-        let walk = |forward: bool| {
-            let mut paging = Paging::new(TimeRange::new(Timestamp(0), Timestamp(1000)), forward, 30, 0).thinned(true);
-            let mut all = Vec::new();
-            while let Some(page) = paging.next_page().expect("no time fills a page") {
-                let mut found = answer(&stored, &page, forward);
-                let first = found.first().map_or(0, |e| e.at.0);
-                found.retain(|e| (e.at.0 - first) % 10 == 0);
-                all.extend(paging.take(&page, found).expect("no time fills a page").into_iter().map(|e| e.at.0));
-            }
-            all
-        };
-        assert_eq!(walk(false), (0..60).map(|i| 599 - 10 * i).collect::<Vec<_>>());
-        assert_eq!(walk(true), (0..60).map(|i| 10 * i).collect::<Vec<_>>());
-    }
-}
+mod tests;

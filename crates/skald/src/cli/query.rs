@@ -33,7 +33,7 @@ pub fn range(client: &Client, args: &QueryArgs, cli: &Cli, console: &mut Console
     };
     if args.explain {
         let limit = if args.limit == 0 { u64::from(args.batch) } else { args.limit };
-        let parameters = question.parameters(&Page { range, limit });
+        let parameters = question.parameters(&Page { range, limit, cursor: None });
         return explain::run(client, "/loki/api/v1/query_range", parameters, &args.query, cli, console);
     }
     if args.parallel.parallel_max_workers > 1 {
@@ -94,7 +94,7 @@ impl PreparedQuery<'_> {
             show_remarks(&answer, self.cli, console);
             is_complete &= answer.warnings.is_empty();
             let entries = match answer.result {
-                QueryResult::Entries(entries) => paging.take(&page, entries)?,
+                QueryResult::Entries(entries) => paging.take(&page, entries, answer.page_end)?,
                 QueryResult::Samples(samples) => return Ok(Outcome::Samples(samples)),
             };
             if !entries.is_empty() {
@@ -115,6 +115,7 @@ impl PreparedQuery<'_> {
             ("start", epoch_nanos(page.range.start)),
         ]);
         parameters.extend(self.step.clone().map(|step| ("step", step)));
+        parameters.extend(page.cursor.clone().map(|cursor| ("cursor", cursor)));
         parameters
     }
 }
