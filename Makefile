@@ -67,11 +67,12 @@ bench-access: ## Measure the CPU that tokens and the audit log cost, and pushes 
 	$(CARGO) build --release --bin access_cost $(if $(PROGRAM),,--bin skald)
 	$(or $(CARGO_TARGET_DIR),target)/release/access_cost $(if $(PROGRAM),"$(PROGRAM)")
 
-yardstick: ## Benchmark ingestion, memory, disk and queries against VictoriaLogs 1.52.2 (needs Go; LOGS=folder of *.log files, such as LogHub's).
-	@[ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }
+yardstick: ## Benchmark ingestion, memory, disk and queries against VictoriaLogs 1.52.2, on a generated fleet (needs Go; MEGABYTES=n, SEED=n, EARLIER=another skald to compare, WITH_CLUSTER=1) or on LOGS=folder of *.log files, such as LogHub's.
+	@[ -z "$(LOGS)" ] || [ -d "$(LOGS)" ] || { echo "make yardstick LOGS=folder with files *.log, such as those of https://github.com/logpai/loghub"; exit 1; }
 	GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
-	$(CARGO) build --release --bin skald --bin yardstick
-	target/release/yardstick "$(LOGS)" --merged --megabytes $(or $(MEGABYTES),256) --victoria-logs .tools/bin/victoria-logs
+	$(if $(LOGS),,scripts/s3-server.sh > /dev/null)
+	$(CARGO) build --release $(if $(WITH_CLUSTER),$(CLUSTER),--bin skald) --bin yardstick
+	target/release/yardstick $(if $(LOGS),"$(LOGS)" --merged,$(if $(SEED),--seed $(SEED)) $(if $(EARLIER),--earlier "$(EARLIER)")) --megabytes $(or $(MEGABYTES),$(if $(LOGS),256,1000)) --victoria-logs .tools/bin/victoria-logs $(if $(WITH_CLUSTER),--cluster)
 
 docs: ## Regenerate docs/configuration.md and build the API documentation.
 	SKALD_WRITE_REFERENCE=1 $(CARGO) test -p skald-config reference

@@ -20,6 +20,8 @@ pub enum Fault {
     Refuse,
     /// Accepts requests but does not respond until the fault changes.
     Hang,
+    /// Forwards each after this pause, as if the server were far away.
+    Far(Duration),
     /// Pauses before each piece of an answer.
     Slow(Duration),
     /// Forwards the request and closes the connection after this many response bytes. 0 drops the whole response.
@@ -108,6 +110,11 @@ impl FaultProxy {
         *self.shared.fault.lock().unwrap() = fault;
     }
 
+    /// How many requests have arrived, answered or not.
+    pub fn requests(&self) -> usize {
+        self.shared.requests.load(Ordering::SeqCst)
+    }
+
     /// The requests forwarded since the last call.
     pub fn take_exchanges(&self) -> Vec<Exchange> {
         std::mem::take(&mut self.shared.exchanges.lock().unwrap())
@@ -166,6 +173,7 @@ impl Shared {
         match fault {
             Fault::Refuse => return Ok(()),
             Fault::Hang => return self.hang(),
+            Fault::Far(pause) => std::thread::sleep(pause),
             Fault::Answer(every, status, code) if number.is_multiple_of(every) => return refuse(&mut client, status, code),
             Fault::Lacks(name) if header(&head, name).is_some() => return refuse(&mut client, 501, "NotImplemented"),
             Fault::Demands(name, value) if method == "PUT" && header(&head, name) != Some(value) => {

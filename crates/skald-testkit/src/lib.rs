@@ -2,7 +2,7 @@
 //!
 //! [`SimDisk`] forgets what was not synced, [`SimClock`] moves when told, [`SeededRandom`] repeats itself, [`InlinePool`] and [`SimSpawner`] run
 //! work on the caller's thread, [`SimProcess`] is the tasks of one of several processes, [`SimNetwork`] carries bytes in memory, and [`SimWorld`] has one of each. Together they make a test of a whole part
-//! repeatable from one seed. [`Mutator`] makes inputs for decoders. [`S3Server`], [`GcsServer`], [`AzureServer`] and
+//! repeatable from one seed. [`Mutator`] makes inputs for decoders, and [`fleet`] the logs of a Kubernetes cluster. [`S3Server`], [`GcsServer`], [`AzureServer`] and
 //! [`EtcdServer`] are not simulated: they start real ones.
 
 mod azure_server;
@@ -10,6 +10,7 @@ mod builders;
 mod clock;
 mod disk;
 mod etcd_server;
+pub mod fleet;
 mod gcs_server;
 mod ingester;
 mod lines;

@@ -16,6 +16,7 @@ mod dry_runs;
 mod examples;
 mod export;
 mod faults;
+mod fleet;
 mod golden;
 mod grafana;
 mod loghub;

@@ -1,7 +1,10 @@
-//! Lines of real shape with fresh times: those of log files, whose numbers change now and then, and of services that write JSON and logfmt.
+//! The pushes of a trial. They have the lines of the fleet, or lines of real shape with fresh times: those of log files, whose numbers change
+//! now and then, and of services that write JSON and logfmt.
 
 use prost::Message;
+use skald_model::Day;
 use skald_proto::loki::v1::{Entry, LabelPair, PushRequest, Stream, Timestamp};
+use skald_testkit::fleet;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write;
@@ -16,16 +19,26 @@ const PODS: u64 = 8;
 const SPAN_NS: i64 = 6 * 3_600_000_000_000;
 /// Bytes of lines in a push.
 const PUSH_BYTES: u64 = 1_000_000;
+/// Bytes that an agent of the fleet gathers for a push.
+const FLEET_PUSH_BYTES: usize = 200_000;
 /// Bytes of a line, about.
 const LINE_BYTES: u64 = 150;
 
-/// Pushes of about a megabyte, and what is in them.
+/// Pushes, and what is in them.
 pub struct Corpus {
-    pub pushes: Vec<Vec<u8>>,
+    pub pushes: Vec<Push>,
     pub lines: u64,
+    /// In the fleet, with the names and values of metadata.
     pub line_bytes: u64,
     pub start: i64,
+    /// No entry is later.
     pub end: i64,
+}
+
+pub struct Push {
+    /// Pushes of one agent must arrive in their order: each may hold hours of a stream.
+    pub agent: Option<usize>,
+    pub body: Vec<u8>,
 }
 
 pub struct App {
@@ -41,7 +54,7 @@ enum Lines {
 
 impl Corpus {
     /// About so many bytes of lines that end at `end`; one application for each file `*.log` in the folder, and five more.
-    pub fn new(logs: &Path, bytes: u64, end: i64) -> Result<Self, Box<dyn Error>> {
+    pub fn of_files(logs: &Path, bytes: u64, end: i64) -> Result<Self, Box<dyn Error>> {
         let (apps, mut random) = (apps(logs)?, Random::default());
         let count = bytes / LINE_BYTES;
         let mut corpus = Corpus { pushes: Vec::new(), lines: 0, line_bytes: 0, start: end - SPAN_NS, end };
@@ -66,9 +79,35 @@ impl Corpus {
                 corpus.lines += 1;
             }
             corpus.line_bytes += of_push;
-            corpus.pushes.push(push(&apps, streams)?);
+            corpus.pushes.push(Push { agent: None, body: push(&apps, streams)? });
         }
         Ok(corpus)
+    }
+
+    /// About so many bytes of the fleet's entries, as the agent of each node would push them.
+    pub fn of_fleet(seed: u64, bytes: u64, day: Day) -> Result<Self, Box<dyn Error>> {
+        let (lines, range) = (bytes / fleet::ENTRY_BYTES, day.range());
+        let mut corpus = Corpus { pushes: Vec::new(), lines, line_bytes: 0, start: range.start.0, end: range.end.0 - 1 };
+        let mut agents = BTreeMap::<usize, (usize, BTreeMap<String, Vec<Entry>>)>::new();
+        for next in fleet::entries(seed, day, lines) {
+            let (gathered_bytes, streams) = agents.entry(next.node).or_default();
+            *gathered_bytes += next.bytes();
+            corpus.line_bytes += next.bytes() as u64;
+            streams.entry(next.labels.to_string()).or_default().push(entry(next.timestamp.0, &next.line, next.metadata));
+            if *gathered_bytes >= FLEET_PUSH_BYTES {
+                corpus.pushes.push(Push { agent: Some(next.node), body: encode(std::mem::take(streams))? });
+                agents.remove(&next.node);
+            }
+        }
+        for (node, (_, streams)) in agents {
+            corpus.pushes.push(Push { agent: Some(node), body: encode(streams)? });
+        }
+        Ok(corpus)
+    }
+
+    /// What the whole corpus cost, for a gigabyte of it.
+    pub fn per_gigabyte(&self, cost: f64) -> f64 {
+        cost / (self.line_bytes as f64 / 1e9)
     }
 }
 
@@ -146,17 +185,23 @@ fn push(apps: &[App], streams: BTreeMap<(usize, u64), Vec<Entry>>) -> Result<Vec
             "{{app=\"{app}\", cluster=\"c{cluster}\", container=\"{app}\", namespace=\"ns-{namespace}\", pod=\"{app}-{:05x}\"}}",
             pod * 7919 + number as u64
         );
-        Stream { labels: labels.into(), entries, hash: 0 }
+        (labels, entries)
     };
+    encode(streams.into_iter().map(stream))
+}
+
+/// The body of a push of entries by their labels.
+fn encode(streams: impl IntoIterator<Item = (String, Vec<Entry>)>) -> Result<Vec<u8>, snap::Error> {
+    let stream = |(labels, entries): (String, Vec<Entry>)| Stream { labels: labels.into(), entries, hash: 0 };
     let request = PushRequest { streams: streams.into_iter().map(stream).collect(), ..PushRequest::default() };
     snap::raw::Encoder::new().compress_vec(&request.encode_to_vec())
 }
 
-fn entry(at: i64, line: &str, metadata: Option<(&'static str, String)>) -> Entry {
+fn entry(at: i64, line: &str, metadata: impl IntoIterator<Item = (&'static str, String)>) -> Entry {
     Entry {
         timestamp: Some(Timestamp { seconds: at / 1_000_000_000, nanos: (at % 1_000_000_000) as i32 }),
         line: line.to_owned().into(),
-        structured_metadata: metadata.map(|(name, value)| LabelPair { name: name.into(), value: value.into() }).into_iter().collect(),
+        structured_metadata: metadata.into_iter().map(|(name, value)| LabelPair { name: name.into(), value: value.into() }).collect(),
         parsed: Vec::new(),
     }
 }

@@ -5,14 +5,15 @@ use super::corpus::Corpus;
 use super::server::Server;
 use integration_tests::{Client, cpu_seconds, form};
 use std::error::Error;
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 const SCAN: &str = r#"sum by (app) (count_over_time({cluster=~"c."} |~ "(?i)fail(ed|ure)|refused" [6h]))"#;
 const SCANS: usize = 12;
 
-pub fn measure(corpus: &Corpus, args: &Args) -> Result<(), Box<dyn Error>> {
-    let mut cluster = Server::cluster(&std::fs::read_to_string(&args.config)?)?;
+pub fn measure(corpus: &Corpus, config: &Path, args: &Args) -> Result<(), Box<dyn Error>> {
+    let mut cluster = Server::cluster(&std::fs::read_to_string(config)?)?;
     cluster.load(corpus, args)?;
     std::thread::sleep(Duration::from_secs(args.rest));
     let queriers = cluster.queriers();

@@ -1,11 +1,12 @@
 use super::Args;
-use super::corpus::Corpus;
-use super::questions::{Kind, Question};
-use integration_tests::{Client, Cluster, cpu_seconds, files_below, form, memory_mib};
+use super::corpus::{Corpus, Push};
+use super::question::Question;
+use super::reply::Reply;
+use integration_tests::{Client, Cluster, cpu_seconds, files_below, memory_mib};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// Connections that push at a time.
@@ -23,7 +24,8 @@ pub struct Server {
     processes: Processes,
     pushes: Client,
     questions: Client,
-    push: &'static str,
+    push: String,
+    is_merged: bool,
 }
 
 enum Processes {
@@ -34,40 +36,40 @@ enum Processes {
 /// What the load cost.
 pub struct Load {
     pub megabytes_per_second: f64,
-    pub cpu_per_gigabyte: f64,
+    pub cpu_seconds: f64,
     /// The median, and what 99 % do not reach.
     pub push_ms: [f64; 2],
     /// Most memory that each process had, with its name where there are several.
     pub peaks: Vec<String>,
 }
 
+/// What merging cost.
+pub struct Merge {
+    pub cpu_seconds: f64,
+    pub peak_mib: u64,
+}
+
 impl Server {
-    pub fn skald(args: &Args, data: &Path) -> Result<Self, Box<dyn Error>> {
-        let mut command = Command::new(&args.skald);
-        command.arg("serve").arg("--config").arg(&args.config).arg("--data-dir").arg(data);
-        command.arg(format!("--http-listen=127.0.0.1:{}", args.port)).arg("--grpc-listen=127.0.0.1:0");
-        Self::start("Skald", command, args.port, data, "/ready", "/loki/api/v1/push")
+    pub fn skald(name: &'static str, program: &Path, config: &Path, port: u16, data: &Path) -> Result<Self, Box<dyn Error>> {
+        let mut command = Command::new(program);
+        command.arg("serve").arg("--config").arg(config).arg("--data-dir").arg(data);
+        command.arg(format!("--http-listen=127.0.0.1:{port}")).arg("--grpc-listen=127.0.0.1:0");
+        Self::start(name, command, port, data, "/ready", "/loki/api/v1/push")
     }
 
-    pub fn victoria_logs(program: &Path, port: u16, data: &Path) -> Result<Self, Box<dyn Error>> {
+    /// `push_params` follow the path of pushes.
+    pub fn victoria_logs(program: &Path, flags: &[&str], push_params: &str, port: u16, data: &Path) -> Result<Self, Box<dyn Error>> {
         let mut command = Command::new(program);
         command.arg(format!("-storageDataPath={}", data.display())).arg(format!("-httpListenAddr=127.0.0.1:{port}"));
-        command.arg("-search.maxQueryDuration=10m");
-        Self::start("VictoriaLogs", command, port, data, "/health", "/insert/loki/api/v1/push")
+        command.arg("-search.maxQueryDuration=10m").args(flags);
+        Self::start("VictoriaLogs", command, port, data, "/health", &format!("/insert/loki/api/v1/push{push_params}"))
     }
 
-    fn start(
-        name: &'static str,
-        mut command: Command,
-        port: u16,
-        data: &Path,
-        ready: &str,
-        push: &'static str,
-    ) -> Result<Self, Box<dyn Error>> {
+    fn start(name: &'static str, mut command: Command, port: u16, data: &Path, ready: &str, push: &str) -> Result<Self, Box<dyn Error>> {
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(|error| format!("start {name}: {error}"))?;
         let client = Client::without_limit(&format!("http://127.0.0.1:{port}"));
         let processes = Processes::One { command: Box::new(command), child, data: data.to_owned() };
-        let mut server = Server { name, processes, questions: client.clone(), pushes: client, push };
+        let mut server = Server { name, processes, questions: client.clone(), pushes: client, push: push.to_owned(), is_merged: false };
         server.wait_until(ready)?;
         Ok(server)
     }
@@ -98,7 +100,8 @@ impl Server {
             processes: Processes::Cluster(Box::new(cluster)),
             pushes,
             questions,
-            push: "/loki/api/v1/push",
+            push: "/loki/api/v1/push".to_owned(),
+            is_merged: false,
         })
     }
 
@@ -122,12 +125,29 @@ impl Server {
         self.processes().iter().map(|(_, pid)| cpu_seconds(*pid)).sum()
     }
 
+    /// The most memory that each process had, added up.
+    pub fn peak_mib(&self) -> Result<u64, Box<dyn Error>> {
+        self.processes().iter().map(|(_, pid)| memory_mib(*pid, "VmHWM")).sum()
+    }
+
+    /// Waits until each process rests.
+    pub fn rest(&self) -> Result<(), Box<dyn Error>> {
+        self.processes().iter().try_for_each(|(_, pid)| rest(*pid))
+    }
+
+    /// The data directory, unless this is a cluster.
+    pub fn data(&self) -> Option<&Path> {
+        match &self.processes {
+            Processes::One { data, .. } => Some(data),
+            Processes::Cluster(_) => None,
+        }
+    }
+
     /// Bytes on the disk; not known of a cluster, whose bucket holds what is merged and what it was merged from.
     pub fn stored(&self) -> std::io::Result<Option<u64>> {
-        match &self.processes {
-            Processes::One { data, .. } => bytes_of(files_below(data)).map(Some),
-            Processes::Cluster(_) => Ok(None),
-        }
+        // What was merged stays for a while.
+        let is_live = |file: &PathBuf| !(self.is_merged && is_in(file, "incoming"));
+        self.data().map(|data| bytes_of(files_below(data).into_iter().filter(is_live))).transpose()
     }
 
     /// Has all that memory holds stored. VictoriaLogs does so by itself, and has another path for it.
@@ -141,12 +161,12 @@ impl Server {
         Ok(())
     }
 
-    fn is_skald(&self) -> bool {
+    pub fn is_skald(&self) -> bool {
         self.push.starts_with("/loki")
     }
 
     /// Starts Skald's compactor again, which merges at once, and waits until it rests; what that cost.
-    pub fn merge(&mut self, corpus: &Corpus) -> Result<Option<String>, Box<dyn Error>> {
+    pub fn merge(&mut self) -> Result<Option<Merge>, Box<dyn Error>> {
         if !self.is_skald() {
             return Ok(None);
         }
@@ -164,39 +184,30 @@ impl Server {
             }
         };
         self.wait_until("/ready")?;
-        let mut cpu = f64::MIN;
-        while cpu_seconds(pid)? - cpu > RESTING_CPU_SECONDS {
-            cpu = cpu_seconds(pid)?;
-            std::thread::sleep(REST);
-        }
-        let raw = corpus.line_bytes as f64;
-        let cost = format!("{:.1} CPU seconds per GB of lines, peak RSS {} MiB", cpu / (raw / 1e9), memory_mib(pid, "VmHWM")?);
-        match &mut self.processes {
-            Processes::One { data, .. } => {
-                // What was merged stays for a while.
-                let live = files_below(data).into_iter().filter(|file| !file.parent().is_some_and(|folder| folder.ends_with("incoming")));
-                let merged = live.clone().filter(|file| file.parent().is_some_and(|folder| folder.ends_with("merged"))).count();
-                Ok(Some(format!("{cost}, merged into {merged} objects, bytes of lines ÷ bytes stored {:.2}", raw / bytes_of(live)? as f64)))
+        rest(pid)?;
+        self.is_merged = true;
+        if let Processes::Cluster(cluster) = &mut self.processes {
+            // So that they list the bucket now.
+            for querier in &mut cluster.queriers {
+                querier.terminate();
+                querier.restart();
             }
-            Processes::Cluster(cluster) => {
-                // So that they list the bucket now.
-                for querier in &mut cluster.queriers {
-                    querier.terminate();
-                    querier.restart();
-                }
-                self.questions = Client::without_limit(cluster.queriers[0].address());
-                Ok(Some(cost))
-            }
+            self.questions = Client::without_limit(cluster.queriers[0].address());
         }
+        Ok(Some(Merge { cpu_seconds: cpu_seconds(pid)?, peak_mib: memory_mib(pid, "VmHWM")? }))
     }
 
     pub fn load(&self, corpus: &Corpus, args: &Args) -> Result<Load, Box<dyn Error>> {
-        let (begun, before, next) = (Instant::now(), self.cpu_seconds()?, AtomicUsize::new(0));
-        let push = || -> Result<Vec<f64>, String> {
+        let taken: Vec<AtomicBool> = corpus.pushes.iter().map(|_| AtomicBool::new(false)).collect();
+        let (begun, before) = (Instant::now(), self.cpu_seconds()?);
+        let push = |connection: usize| -> Result<Vec<f64>, String> {
             let mut took = Vec::new();
-            while let Some(body) = corpus.pushes.get(next.fetch_add(1, Ordering::Relaxed)) {
+            for (Push { agent, body }, is_taken) in corpus.pushes.iter().zip(&taken) {
+                if agent.is_some_and(|agent| agent % CONNECTIONS != connection) || is_taken.swap(true, Ordering::Relaxed) {
+                    continue;
+                }
                 let begun = Instant::now();
-                let answer = self.pushes.call("POST", self.push, &[("content-type", "application/x-protobuf")], body);
+                let answer = self.pushes.call("POST", &self.push, &[("content-type", "application/x-protobuf")], body);
                 let answer = answer.map_err(|error| error.to_string())?;
                 if answer.status >= 300 {
                     return Err(format!("{} refused a push with {}: {}", self.name, answer.status, String::from_utf8_lossy(&answer.body)));
@@ -206,7 +217,7 @@ impl Server {
             Ok(took)
         };
         let pushed: Result<Vec<Vec<f64>>, String> = std::thread::scope(|scope| {
-            let pushing: Vec<_> = (0..CONNECTIONS).map(|_| scope.spawn(push)).collect();
+            let pushing: Vec<_> = (0..CONNECTIONS).map(|connection| scope.spawn(move || push(connection))).collect();
             pushing.into_iter().map(|one| one.join().map_err(|_| "a push panicked".to_owned())?).collect()
         });
         let took = begun.elapsed().as_secs_f64();
@@ -220,40 +231,21 @@ impl Server {
         let peaks = processes.iter().map(|(name, pid)| Ok(format!("{name}{}", memory_mib(*pid, "VmHWM")?)));
         Ok(Load {
             megabytes_per_second: line_bytes / 1e6 / took,
-            cpu_per_gigabyte: (self.cpu_seconds()? - before) / (line_bytes / 1e9),
+            cpu_seconds: self.cpu_seconds()? - before,
             push_ms: [pushes.len() / 2, pushes.len() * 99 / 100].map(|at| pushes[at]),
             peaks: peaks.collect::<Result<_, Box<dyn Error>>>()?,
         })
     }
 
-    /// The time until the last byte of the answer, and what is in it.
-    pub fn ask(&self, question: &Question, corpus: &Corpus) -> Result<Option<(Duration, String)>, Box<dyn Error>> {
-        let (start, end) = (corpus.start.to_string(), (corpus.end + 1).to_string());
-        let is_skald = self.is_skald();
-        let path = match (is_skald, question.kind) {
-            (true, Kind::Values) => format!("/loki/api/v1/label/{}/values?{}", question.logql, form(&[("start", &start), ("end", &end)])),
-            (true, Kind::Instant) => format!("/loki/api/v1/query?{}", form(&[("query", &question.logql), ("time", &end)])),
-            (true, Kind::Lines | Kind::Minutes) => {
-                let params = [("query", question.logql.as_str()), ("start", &start), ("end", &end), ("step", "60s"), ("limit", "100")];
-                format!("/loki/api/v1/query_range?{}", form(&params))
-            }
-            (false, kind) => {
-                let Some(logsql) = &question.logsql else { return Ok(None) };
-                let mut params = vec![("query", logsql.as_str()), ("start", &start), ("end", &end)];
-                params.extend((kind == Kind::Lines).then_some(("limit", "100")));
-                format!("/select/logsql/query?{}", form(&params))
-            }
+    /// `None` if this server has no such question, or gives no whole answer.
+    pub fn ask(&self, question: &Question, corpus: &Corpus) -> Option<Reply> {
+        let reply = if self.is_skald() {
+            Reply::of_skald(&self.questions, &question.skald_path(corpus))
+        } else {
+            Reply::of_victoria_logs(&self.questions, &question.victoria_logs_path(corpus)?)
         };
-        let begun = Instant::now();
-        let answer = self.questions.call("GET", &path, &[("cache-control", "no-cache"), ("accept-encoding", "identity")], b"")?;
-        let took = begun.elapsed();
-        if answer.status != 200 {
-            // A large corpus passes some limits. The other questions are still worth their time.
-            eprintln!("{}: {} answered {}: {}", question.name, self.name, answer.status, answer.text());
-            return Ok(None);
-        }
-        let found = if is_skald { entries(&answer.json()["data"]) } else { answer.text().lines().count() };
-        Ok(Some((took, found.to_string())))
+        // A large corpus passes some limits. The other questions are still worth their time.
+        reply.inspect_err(|error| eprintln!("{}: {}: {error}", question.name, self.name)).ok()
     }
 }
 
@@ -265,16 +257,24 @@ impl Drop for Server {
     }
 }
 
-/// Lines, series or values in an answer.
-fn entries(data: &serde_json::Value) -> usize {
-    let len = |value: &serde_json::Value| value.as_array().map_or(0, Vec::len);
-    match data["result"].as_array() {
-        Some(streams) if data["resultType"] == "streams" => streams.iter().map(|stream| len(&stream["values"])).sum(),
-        Some(series) => series.len(),
-        None => len(data),
-    }
+/// The data objects that merging has made in a data directory.
+pub fn merged_objects(data: &Path) -> Vec<PathBuf> {
+    files_below(data).into_iter().filter(|file| is_in(file, "merged")).collect()
 }
 
-fn bytes_of(files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<u64> {
+fn is_in(file: &Path, folder: &str) -> bool {
+    file.parent().is_some_and(|parent| parent.ends_with(folder))
+}
+
+fn rest(pid: u32) -> Result<(), Box<dyn Error>> {
+    let mut cpu = f64::MIN;
+    while cpu_seconds(pid)? - cpu > RESTING_CPU_SECONDS {
+        cpu = cpu_seconds(pid)?;
+        std::thread::sleep(REST);
+    }
+    Ok(())
+}
+
+pub fn bytes_of(files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<u64> {
     files.into_iter().map(|file| Ok(file.metadata()?.len())).sum()
 }

@@ -1,27 +1,10 @@
 //! What both servers are asked, each in its own language.
 
-use super::corpus::NEEDLE;
+use crate::corpus::NEEDLE;
+use crate::question::{Kind, Question};
 
-/// A question. The nearest one of VictoriaLogs: it matches words, and has fields where Skald reads lines.
-pub struct Question {
-    pub name: &'static str,
-    pub kind: Kind,
-    pub logql: String,
-    /// `None` where it has nothing like it.
-    pub logsql: Option<String>,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-pub enum Kind {
-    /// The newest 100 lines.
-    Lines,
-    /// One value for each series at the end.
-    Instant,
-    /// A value for each minute.
-    Minutes,
-    /// Values of a label.
-    Values,
-}
+const LINES: Kind = Kind::Lines(100);
+const MINUTES: Kind = Kind::Steps(60);
 
 /// Reads every block.
 pub fn scan() -> Question {
@@ -30,7 +13,7 @@ pub fn scan() -> Question {
 }
 
 pub fn questions() -> Vec<Question> {
-    use Kind::{Instant, Lines, Minutes, Values};
+    use Kind::{Instant, Values};
     let all = "{cluster=~\"c.\"}";
     let question = |name, kind, logql: &str, logsql: &str| Question {
         name,
@@ -39,7 +22,7 @@ pub fn questions() -> Vec<Question> {
         logsql: (!logsql.is_empty()).then(|| logsql.replace("ALL", "{cluster=~\"c.*\"}").replace("NEEDLE", NEEDLE)),
     };
     vec![
-        question("needle: 7 lines, over everything", Lines, "ALL |= \"NEEDLE\"", "ALL \"NEEDLE\""),
+        question("needle: 7 lines, over everything", LINES, "ALL |= \"NEEDLE\"", "ALL \"NEEDLE\""),
         question("the same, counted", Instant, "sum(count_over_time(ALL |= \"NEEDLE\" [6h]))", "ALL \"NEEDLE\" | count() n"),
         question(
             "a text that is in no line, counted",
@@ -50,7 +33,7 @@ pub fn questions() -> Vec<Question> {
         question("count of all lines", Instant, "sum(count_over_time(ALL[6h]))", "* | count() n"),
         question(
             "`sum by (app) (rate(… [5m]))`, 360 steps",
-            Minutes,
+            MINUTES,
             "sum by (app) (rate(ALL[5m]))",
             "* | stats by (_time:1m, app) count() n",
         ),
@@ -92,7 +75,7 @@ pub fn questions() -> Vec<Question> {
         ),
         question(
             "p99 of an unwrapped `json` field, 360 steps",
-            Minutes,
+            MINUTES,
             "quantile_over_time(0.99, {app=\"checkout\"} | json | unwrap duration_ms [5m]) by (app)",
             "{app=\"checkout\"} | stats by (_time:1m, app) quantile(0.99, duration_ms) n",
         ),
@@ -110,22 +93,22 @@ pub fn questions() -> Vec<Question> {
         ),
         question(
             "a metadata value that is nowhere",
-            Lines,
+            LINES,
             "{app=\"checkout\"} | trace_id=\"0000000000000000ffffffffffffffff\"",
             "{app=\"checkout\"} trace_id:=\"0000000000000000ffffffffffffffff\"",
         ),
-        question("last 100 lines of an application", Lines, "{app=\"hdfs\"}", "{app=\"hdfs\"} | sort by (_time desc) limit 100"),
-        question("a selector that matches no stream", Lines, "{app=\"nowhere\"}", "{app=\"nowhere\"}"),
+        question("last 100 lines of an application", LINES, "{app=\"hdfs\"}", "{app=\"hdfs\"} | sort by (_time desc) limit 100"),
+        question("a selector that matches no stream", LINES, "{app=\"nowhere\"}", "{app=\"nowhere\"}"),
         question("label values", Values, "pod", ""),
         question(
             "lines by level, as Grafana's log volume asks, 360 steps",
-            Minutes,
+            MINUTES,
             "sum by (level, detected_level) (count_over_time(ALL | drop __error__ [60s]))",
             "",
         ),
         question(
             "p99 of a `logfmt` duration by application, over everything, 360 steps",
-            Minutes,
+            MINUTES,
             "quantile_over_time(0.99, ALL | logfmt | unwrap duration(duration) [60s]) by (app)",
             "",
         ),
