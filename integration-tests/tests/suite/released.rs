@@ -9,6 +9,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const RELEASES: [&str; 1] = ["0.1"];
+/// The releases that changed a format of the agent, and so have an `agent.tar.gz`.
+const AGENT_RELEASES: [&str; 1] = ["0.1"];
+/// In each store, the days with several live objects, counted over all tenants.
+const DAYS_TO_MERGE: f64 = 6.0;
+/// The version of the data objects that a merge writes.
+const OBJECT_VERSION: u32 = 4;
 
 fn folder(release: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release)
@@ -24,6 +30,20 @@ fn copy_of(release: &str) -> Server {
     let server = Server::stopped(&std::fs::read_to_string(folder(release).join("skald.yaml")).unwrap());
     unpack(&folder(release).join("data.tar.gz"), server.path());
     server
+}
+
+/// The version in the trailer of a data object.
+fn version_of(object: &Path) -> u32 {
+    let bytes = std::fs::read(object).unwrap();
+    let trailer = &bytes[bytes.len() - 72..];
+    u32::from_le_bytes(trailer[56..60].try_into().unwrap())
+}
+
+/// The files in all `merged` folders, live or not.
+fn merged_files(server: &Server) -> Vec<PathBuf> {
+    let mut files = files_below(&server.data_dir().join("objects"));
+    files.retain(|path| path.parent().is_some_and(|folder| folder.ends_with("merged")));
+    files
 }
 
 /// Runs all queries and reports all mismatches together.
@@ -78,14 +98,23 @@ fn a_released_data_directory_gets_the_same_answers() {
 fn a_released_data_directory_gets_the_same_answers_after_merging() {
     for release in RELEASES {
         let mut server = copy_of(release);
-        let files = files_below(&server.data_dir().join("objects"));
-        let objects = files.iter().filter(|path| path.parent().is_some_and(|folder| folder.ends_with("incoming"))).count();
-        assert!(objects > 0);
-        // Their days are over, so the compactor's first run merges all of them.
+        let released = merged_files(&server);
+        // The days are over, so the compactor's first run merges all of them.
         server.restart();
-        until("all objects are merged", || (server.metric("skald_compactor_merged_objects_total") >= objects as f64).then_some(()));
+        until("all days are merged", || (server.metric("skald_compactor_merge_seconds_count") >= DAYS_TO_MERGE).then_some(()));
         assert_eq!(server.metric("skald_compactor_merge_failures_total"), 0.0);
         check_answers(&server, release, "after merging");
+        assert!(server.terminate().success());
+        let names = std::fs::read_dir(server.data_dir().join("objects")).unwrap().map(|entry| entry.unwrap().file_name());
+        let tenants: Vec<String> = names.map(|name| name.into_string().unwrap()).filter(|name| !name.starts_with(['~', '.'])).collect();
+        assert!(tenants.len() >= 2);
+        for tenant in &tenants {
+            let verified = server.on_store("verify", &["--tenant", tenant.as_str()]);
+            assert_eq!(verified.code, 0, "{release} {tenant}: {}{}", String::from_utf8_lossy(&verified.stdout), verified.stderr);
+        }
+        let written = merged_files(&server).into_iter().filter(|path| !released.contains(path));
+        let versions: BTreeSet<u32> = written.map(|path| version_of(&path)).collect();
+        assert_eq!(versions, BTreeSet::from([OBJECT_VERSION]), "{release}");
     }
 }
 
@@ -96,7 +125,7 @@ fn lines(server: &Server) -> Vec<String> {
 
 #[test]
 fn a_released_agent_state_delivers_what_it_holds_once() {
-    for release in RELEASES {
+    for release in AGENT_RELEASES {
         let mut servers = ["one", "two"].map(|_| Server::stopped(&format!("{GENEROUS}  max_query_length: 0\n")));
         servers.iter_mut().for_each(Server::restart);
         let clients: Vec<String> = ["one", "two"]
