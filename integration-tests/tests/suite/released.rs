@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const RELEASES: [&str; 1] = ["0.1"];
+const RELEASES: [&str; 2] = ["0.1", "d41b8df0"];
 /// The releases that changed a format of the agent, and so have an `agent.tar.gz`.
 const AGENT_RELEASES: [&str; 1] = ["0.1"];
 /// In each store, the days with several live objects, counted over all tenants.
@@ -57,7 +57,13 @@ fn check_answers(server: &Server, release: &str, when: &str) {
         let params: Vec<(String, String)> =
             vector["params"].as_object().unwrap().iter().map(|(name, value)| (name.clone(), text(value))).collect();
         let params: Vec<(&str, &str)> = params.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        let answer = server.ask_with(&text(&vector["path"]), &params, &[("x-scope-orgid", &text(&vector["tenant"]))]);
+        let ask = || server.ask_with(&text(&vector["path"]), &params, &[("x-scope-orgid", &text(&vector["tenant"]))]);
+        if vector["path"] == "/prometheus/api/v1/alerts" {
+            // An alert's value is not saved. Its start is, and has to be the recorded one.
+            let value = &vector["expect"]["body_json"]["data"]["alerts"][0]["value"];
+            until("the rule is evaluated", || (ask().json()["data"]["alerts"][0]["value"] == *value).then_some(()));
+        }
+        let answer = ask();
         let warned = answer.text().contains("\"warnings\"").then(|| "it has warnings".to_owned());
         let why = warned.or_else(|| match compare(vector, &answer, Rules::default()) {
             Ok(Verdict::Equal) => None,
