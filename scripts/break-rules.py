@@ -183,7 +183,7 @@ BREAKS = [
     ),
     Break(
         "a copy is left out only where its digests are those of another",
-        "crates/skald-querier/src/sources/copies.rs",
+        "crates/skald-querier/src/sources/copies/digests.rs",
         "*other < disk && digest == own",
         "*other < disk && (BROKEN || digest == own)",
     ),

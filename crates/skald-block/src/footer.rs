@@ -3,6 +3,7 @@ use crate::extent::{Extent, Unpacker};
 use crate::filter::{FilterIndex, FilterShape};
 use crate::info::{self, ObjectInfo, ObjectSummary};
 use crate::streams::StreamTable;
+use crate::totals::Totals;
 use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::WindowDigests;
 use crate::{FormatError, ObjectSection};
@@ -31,6 +32,7 @@ pub struct Footer {
     pub filters: Result<FilterIndex, FormatError>,
     /// The first and last stream of each block, side by side for searching.
     stream_spans: Vec<(u32, u32)>,
+    pub(crate) totals: Totals,
     heap_bytes: usize,
 }
 
@@ -46,7 +48,7 @@ pub struct RunRef {
 impl Footer {
     /// Reads the footer from the bytes of [`Trailer::footer_range`].
     ///
-    /// Cost: a pass over the directory, and 80 bytes of memory per run; nothing per stream.
+    /// Cost: a pass over the directory, and 80 bytes of memory per run and 8 per stream.
     ///
     /// # Errors
     /// If the info section or directory is corrupt, or they are inconsistent.
@@ -71,7 +73,9 @@ impl Footer {
         let stream = |run: Option<&Run>| run.map_or(0, |run| run.stream);
         let stream_spans = blocks.iter().map(|block| (stream(block.runs.first()), stream(block.runs.last()))).collect();
         let heap_bytes = blocks.iter().map(block_bytes).sum::<usize>() + info.replaces.iter().map(|name| name.len() + 24).sum::<usize>();
-        Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters, stream_spans, heap_bytes })
+        let totals = Totals::of(&blocks);
+        let heap_bytes = heap_bytes + totals.heap_bytes();
+        Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters, stream_spans, totals, heap_bytes })
     }
 
     /// Parses the stream table from the bytes of [`Footer::streams`]. Not needed if the stream numbers are already known.

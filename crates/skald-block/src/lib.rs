@@ -36,6 +36,7 @@ mod merge;
 mod packed;
 mod rewrite;
 mod streams;
+mod totals;
 mod trailer;
 mod verify;
 mod windows;
@@ -55,6 +56,7 @@ pub use join::{JoinError, JoinInput, KeepAll, ReadAt, Sieve, join_objects, join_
 pub use merge::{MergeError, Merged, merge_rows, slice_rows};
 pub use rewrite::{parts_of, rewrite_part};
 pub use streams::StreamTable;
+pub use totals::StreamTotals;
 pub use trailer::{Section, Trailer};
 pub use verify::{verify_checksums, verify_object};
 pub use windows::WindowDigests;

@@ -23,6 +23,8 @@ pub struct StreamTable {
     postings: Lists,
     /// The labels of each stream; empty in a large table.
     ready: Vec<Labels>,
+    /// Their wide fingerprints, side by side.
+    fingerprints: Vec<u128>,
     ready_bytes: usize,
 }
 
@@ -109,6 +111,7 @@ impl StreamTable {
             streams: Lists::default(),
             postings: Lists::default(),
             ready: Vec::new(),
+            fingerprints: Vec::new(),
             ready_bytes: 0,
         };
         for _ in 0..reader.count()? {
@@ -137,6 +140,7 @@ impl StreamTable {
         let bytes = streams.clone().map(bytes_of).sum();
         if bytes <= READY_BYTES_MAX {
             (self.ready, self.ready_bytes) = (streams.map(|stream| self.labels(stream)).collect(), bytes);
+            self.fingerprints = self.ready.iter().map(Labels::wide_fingerprint).collect();
         }
     }
 
@@ -211,6 +215,12 @@ impl StreamTable {
         self.pairs(stream).find(|(own, _)| *own == name).map_or("", |(_, value)| value)
     }
 
+    /// A stream's [`Labels::wide_fingerprint`], if the table keeps its labels ready.
+    #[inline]
+    pub fn ready_fingerprint(&self, stream: u32) -> Option<u128> {
+        self.fingerprints.get(stream as usize).copied()
+    }
+
     /// Whether any stream has this label.
     pub fn has_name(&self, name: &str) -> bool {
         !self.pairs_of(name).is_empty()
@@ -277,6 +287,7 @@ impl StreamTable {
             + lists(&self.streams)
             + lists(&self.postings)
             + self.ready_bytes
+            + size_of_val(&self.fingerprints[..])
     }
 }
 

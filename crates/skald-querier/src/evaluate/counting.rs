@@ -4,14 +4,16 @@ use crate::evaluate::operator::{Evaluation, Operator};
 use crate::request::error::QueryError;
 use crate::request::stats::{CacheStats, QueryStats};
 use crate::request::work::Work;
-use crate::sources::cache::{Known, LeafCache};
+use crate::sources::cache::{LeafCache, ObjectLookup};
 use crate::sources::unit::Unit;
-use crate::sources::{RunSource, Sources, StreamSources};
+use crate::sources::{Piece, RunSource, Sources};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use skald_logql::exec::{Batch, EvalError, LeafState, LineNeed, RangeLeaf, RunCounts, Selection, Stats};
+use skald_block::ColumnEntry;
+use skald_logql::exec::{Batch, Columns, EvalError, LeafState, LineNeed, RangeLeaf, RunCounts, Selection, Stats};
 use skald_model::{Labels, Level, Timestamp};
 use skald_store::{DataObject, OpenObject};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Number of streams counted between checks of the states' memory use.
@@ -20,16 +22,16 @@ const STREAMS_UNCOUNTED: usize = 256;
 /// The states of a leaf under evaluation: one for each cacheable object, and one for everything else.
 pub(crate) struct Counting {
     leaf: Arc<RangeLeaf>,
-    shelf: Option<LeafCache>,
+    cache: Option<LeafCache>,
     /// Counts obtained without reading. The first unit that is read adds to this state.
     rest: Mutex<Option<LeafState>>,
-    parts: Vec<Part>,
+    parts: Vec<CacheableObject>,
     /// Maps object ids to part numbers.
     by_object: FxHashMap<u64, usize>,
 }
 
-/// An object whose state will be cached.
-struct Part {
+/// An object whose state will be cached. Its units are one part of the evaluation.
+struct CacheableObject {
     object: Arc<DataObject>,
     min: Timestamp,
     max: Timestamp,
@@ -42,37 +44,42 @@ impl Counting {
     pub(crate) fn begin(
         leaf: Arc<RangeLeaf>,
         before: LeafState,
-        shelf: Option<LeafCache>,
+        cache: Option<LeafCache>,
         mut sources: Sources,
         work: &Work,
     ) -> Result<(Self, Sources, QueryStats), QueryError> {
         let mut stats = QueryStats::default();
-        let mut states = States { rest: before, parts: Vec::new(), places: vec![Counts::Rest; sources.objects.len()] };
+        let mut states = DirectoryCount { rest: before, parts: Vec::new(), targets: vec![Target::Rest; sources.objects.len()] };
         let mut parts = Vec::new();
-        if let Some(shelf) = &shelf {
-            let (known, of_cache) = shelf.look_up(&sources);
+        if let Some(cache) = &cache {
+            let (lookups, of_cache) = cache.look_up(&sources);
             stats.cache = of_cache;
-            for (number, known) in known.into_iter().enumerate() {
-                match known {
-                    Known::Found(state) => {
+            for (number, lookup) in lookups.into_iter().enumerate() {
+                match lookup {
+                    ObjectLookup::Hit(state) => {
                         states.rest.add_partial(&state)?;
-                        states.places[number] = Counts::Already;
+                        states.targets[number] = Target::Cached;
                     }
-                    Known::Wanted(min, max) => {
+                    ObjectLookup::Miss(min, max) => {
                         if let Some(state) = LeafState::of_part(leaf.clone(), min, max) {
-                            states.places[number] = Counts::Part(parts.len());
-                            parts.push(Part { object: sources.objects[number].object.clone(), min, max, counted: Mutex::default() });
+                            states.targets[number] = Target::Part(parts.len());
+                            parts.push(CacheableObject {
+                                object: sources.objects[number].object.clone(),
+                                min,
+                                max,
+                                counted: Mutex::default(),
+                            });
                             states.parts.push(state);
                         }
                     }
-                    Known::Alone => {}
+                    ObjectLookup::Uncacheable => {}
                 }
             }
         }
-        states.count_whole_runs(&leaf, &mut sources, &mut stats, work)?;
+        states.count(&leaf, &mut sources, &mut stats, work)?;
         parts.iter().zip(states.parts).for_each(|(part, state)| *part.counted.lock() = Some(state));
         let by_object = parts.iter().enumerate().map(|(number, part)| (part.object.id(), number)).collect();
-        Ok((Counting { leaf, shelf, rest: Mutex::new(Some(states.rest)), parts, by_object }, sources, stats))
+        Ok((Counting { leaf, cache, rest: Mutex::new(Some(states.rest)), parts, by_object }, sources, stats))
     }
 
     pub(crate) fn leaf(&self) -> &Arc<RangeLeaf> {
@@ -102,7 +109,7 @@ impl Counting {
                 self.finish_part(number, Vec::new(), true, &mut all)?;
             }
         }
-        Ok((all.finish(), self.shelf.as_ref().map(LeafCache::kept).unwrap_or_default()))
+        Ok((all.finish(), self.cache.as_ref().map(LeafCache::kept).unwrap_or_default()))
     }
 }
 
@@ -159,101 +166,137 @@ impl Evaluation for Counting {
         rest.0.add_profile_of(&mut all);
         let all = Arc::new(all.into_partial());
         rest.0.add_partial(&all)?;
-        if let Some(shelf) = self.shelf.as_ref().filter(|_| is_complete && !all.has_failed()) {
-            shelf.keep(&part.object, all);
+        if let Some(cache) = self.cache.as_ref().filter(|_| is_complete && !all.has_failed()) {
+            cache.keep(&part.object, all);
         }
         Ok(())
     }
 }
 
-impl Part {
+impl CacheableObject {
     /// Takes the part's counts so far, or returns an empty state.
     fn state(&self, leaf: &Arc<RangeLeaf>) -> Option<LeafState> {
         self.counted.lock().take().or_else(|| LeafState::of_part(leaf.clone(), self.min, self.max))
     }
 }
 
-/// Which state an object's runs are added to.
+/// Which state an object's rows are added to.
 #[derive(Clone, Copy, PartialEq)]
-enum Counts {
+enum Target {
     Rest,
     Part(usize),
-    Already,
+    /// They are counted already.
+    Cached,
 }
 
-/// States that are not shared yet.
-struct States {
+/// The states while the directories are counted, before they are shared.
+struct DirectoryCount {
     rest: LeafState,
     parts: Vec<LeafState>,
     /// By object.
-    places: Vec<Counts>,
+    targets: Vec<Target>,
 }
 
-impl States {
+impl DirectoryCount {
     fn heap_bytes(&self) -> u64 {
         let states = std::iter::once(&self.rest).chain(&self.parts);
         states.map(|state| state.heap_bytes() as u64).sum()
     }
 
-    /// Counts the runs that the directory alone can answer. The others stay in `sources` to be read.
-    fn count_whole_runs(&mut self, leaf: &RangeLeaf, sources: &mut Sources, stats: &mut QueryStats, work: &Work) -> Result<(), QueryError> {
-        let by_directory = leaf.needs().lines != LineNeed::Bytes;
-        let (mut held, mut is_left) = (work.budget().hold_nothing(), Vec::new());
-        for (i, stream) in sources.streams.iter_mut().enumerate() {
-            work.check()?;
-            if i % STREAMS_UNCOUNTED == 0 {
+    /// Counts the pieces and runs that the directory alone can answer. The others stay in `sources` to be read.
+    fn count(&mut self, leaf: &RangeLeaf, sources: &mut Sources, stats: &mut QueryStats, work: &Work) -> Result<(), QueryError> {
+        let (Sources { objects, streams, .. }, needs) = (sources, leaf.needs());
+        let (by_directory, needs_levels) = (needs.lines != LineNeed::Bytes, needs.columns.contains(Level::METADATA_NAME));
+        let columns: Vec<_> =
+            objects.iter().map(|open| if by_directory { needed_columns(open, &needs.columns) } else { Vec::new() }).collect();
+        let of_piece = |&Piece { object, stream, min, max, rows, line_bytes }: &Piece| {
+            let levels = needs_levels.then(|| objects[object].footer.totals_of(stream).levels);
+            let levels = levels.map_or([0; 8], |levels| std::array::from_fn(|level| levels[level]));
+            by_directory.then(|| (RunCounts { rows, line_bytes, min, max, levels }, &columns[object][..]))
+        };
+        let of_run = |run: &RunSource| {
+            let (block, entry) = run.location.entries(objects).filter(|_| by_directory && run.keep.is_none())?;
+            let (rows, line_bytes, levels) =
+                (run.rows.into(), run.line_bytes.into(), std::array::from_fn(|level| entry.levels[level].into()));
+            Some((RunCounts { rows, line_bytes, min: run.min, max: run.max, levels }, &block.columns[..]))
+        };
+        let mut held = work.budget().hold_nothing();
+        for (number, stream) in streams.iter_mut().enumerate() {
+            if number % STREAMS_UNCOUNTED == 0 {
+                work.check()?;
                 held.resize(self.heap_bytes())?;
             }
-            let (StreamSources { labels, runs }, objects) = (stream, &sources.objects);
-            is_left.clear();
-            let place = |run: &RunSource| run.place.object().map_or(Counts::Rest, |object| self.places[object]);
-            for runs in runs.chunk_by(|one, two| place(one) == place(two)) {
-                let state = match place(&runs[0]) {
-                    Counts::Rest if by_directory => &mut self.rest,
-                    Counts::Part(part) if by_directory => &mut self.parts[part],
-                    place => {
-                        is_left.extend(runs.iter().map(|_| place != Counts::Already));
-                        continue;
-                    }
-                };
-                // In a long window, all runs of a stream count as one.
-                let are_counted = runs.len() > 1 && leaf.pipeline().passes_everything() && count(state, labels, runs, objects, stats)?;
-                for run in runs.chunks(1) {
-                    is_left.push(!are_counted && !count(state, labels, run, objects, stats)?);
-                }
-            }
-            let mut is_left = is_left.iter();
-            runs.retain(|_| is_left.next() == Some(&true));
+            self.count_each(&stream.labels, &mut stream.pieces, |piece| Some(piece.object), of_piece, stats)?;
+            stream.list_runs(objects, |_| by_directory);
+            self.count_each(&stream.labels, &mut stream.runs, |run| run.location.object(), of_run, stats)?;
         }
+        Ok(())
+    }
+
+    /// Removes the pieces or runs of a stream that are cached, or can be counted by their `summary`.
+    fn count_each<'a, T>(
+        &mut self,
+        labels: &Labels,
+        items: &mut Vec<T>,
+        object: impl Fn(&T) -> Option<usize>,
+        summary: impl Fn(&T) -> Option<Summary<'a>>,
+        stats: &mut QueryStats,
+    ) -> Result<(), EvalError> {
+        let (mut left, target) = (Vec::new(), |item: &T| object(item).map_or(Target::Rest, |object| self.targets[object]));
+        let mut next = 0;
+        for group in items.chunk_by(|one, two| target(one) == target(two)) {
+            let first = next;
+            next += group.len();
+            let state = match target(&group[0]) {
+                Target::Rest => &mut self.rest,
+                Target::Part(part) => &mut self.parts[part],
+                Target::Cached => continue,
+            };
+            // In a long window, they all count as one.
+            if group.len() > 1 && add(state, labels, group.iter().map(&summary), stats)? {
+                continue;
+            }
+            for (number, item) in (first..).zip(group) {
+                left.extend((!add(state, labels, [summary(item)], stats)?).then_some(number));
+            }
+        }
+        let (mut left, mut numbers) = (left.into_iter().peekable(), 0..);
+        items.retain(|_| numbers.next().is_some_and(|number| left.next_if_eq(&number).is_some()));
         Ok(())
     }
 }
 
-/// Counts runs of one stream from the directory. Returns false, with nothing counted, if that would not be exact.
-fn count(
+/// The counts of some rows, and at least those of their columns that the query needs.
+type Summary<'a> = (RunCounts, &'a [ColumnEntry]);
+
+/// One entry for each name that an object has and the query needs.
+fn needed_columns(open: &OpenObject, needed: &Columns) -> Vec<ColumnEntry> {
+    let columns = open.footer.alike_blocks().flat_map(|alike| &alike[0].columns).filter(|column| needed.contains(&column.name));
+    columns.map(|column| (&column.name, column)).collect::<BTreeMap<_, _>>().into_values().cloned().collect()
+}
+
+/// Counts rows of one stream as one run. Returns false, with nothing counted, if that would not be exact or a summary is missing.
+fn add<'a>(
     state: &mut LeafState,
     labels: &Labels,
-    runs: &[RunSource],
-    objects: &[Arc<OpenObject>],
+    summaries: impl IntoIterator<Item = Option<Summary<'a>>> + Clone,
     stats: &mut QueryStats,
 ) -> Result<bool, EvalError> {
-    let mut counts = RunCounts { rows: 0, line_bytes: 0, min: Timestamp::MAX, max: Timestamp::MIN, levels: [0; 8] };
-    let needs_levels = state.leaf().needs().columns.contains(Level::METADATA_NAME);
-    for run in runs {
-        let (Some((_, entry)), None) = (run.place.entries(objects), &run.keep) else { return Ok(false) };
-        counts.rows += u64::from(run.rows);
-        counts.line_bytes += u64::from(run.line_bytes);
-        (counts.min, counts.max) = (counts.min.min(run.min), counts.max.max(run.max));
-        if needs_levels {
-            counts.levels.iter_mut().zip(entry.levels).for_each(|(sum, rows)| *sum += u64::from(rows));
-        }
+    let mut sum = RunCounts { rows: 0, line_bytes: 0, min: Timestamp::MAX, max: Timestamp::MIN, levels: [0; 8] };
+    let mut has_columns = false;
+    for summary in summaries.clone() {
+        let Some((counts, columns)) = summary else { return Ok(false) };
+        (sum.rows, sum.line_bytes) = (sum.rows + counts.rows, sum.line_bytes + counts.line_bytes);
+        (sum.min, sum.max) = (sum.min.min(counts.min), sum.max.max(counts.max));
+        sum.levels.iter_mut().zip(counts.levels).for_each(|(sum, rows)| *sum += rows);
+        has_columns |= !columns.is_empty();
     }
-    let columns = runs.iter().filter_map(|run| run.place.entries(objects)).flat_map(|(block, _)| &block.columns);
-    let is_counted = state.add_run(labels, &counts, columns.map(|column| &*column.name))?;
+    let columns = has_columns.then_some(summaries).into_iter().flatten().flatten().flat_map(|(_, columns)| columns);
+    let is_counted = state.add_run(labels, &sum, columns.map(|column| &*column.name))?;
     if is_counted {
-        stats.object_lines += counts.rows;
-        stats.object_bytes += counts.line_bytes;
-        stats.post_filter_lines += counts.rows;
+        stats.object_lines += sum.rows;
+        stats.object_bytes += sum.line_bytes;
+        stats.post_filter_lines += sum.rows;
     }
     Ok(is_counted)
 }

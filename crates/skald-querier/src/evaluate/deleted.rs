@@ -7,7 +7,7 @@ use crate::sources::reader::Reader;
 use crate::sources::tables::OPEN_MAX;
 use crate::sources::tenants::TENANT_LABEL;
 use crate::sources::unit::{UnitRun, have_label};
-use crate::sources::{Place, Sources, StreamSources};
+use crate::sources::{RunLocation, Sources};
 use futures::{StreamExt, TryStreamExt};
 use rustc_hash::FxHashMap;
 use skald_block::Decoder;
@@ -47,7 +47,7 @@ pub(crate) async fn leave_out(
     if deletions.is_empty() {
         return Ok(sources);
     }
-    let (steps, is_one) = (StreamSources::steps(&sources.streams) * deletions.len(), tenants.len() == 1);
+    let (steps, is_one) = (sources.steps * deletions.len(), tenants.len() == 1);
     let (mut sources, searched) = reader
         .work
         .steps(steps, move || {
@@ -71,7 +71,7 @@ pub(crate) async fn leave_out(
                     run.keep = Some(kept.into_iter().filter(|row| gone.binary_search(row).is_err()).collect());
                 }
                 Err(why) => {
-                    sources.partial.extend(run.place.object());
+                    sources.partial.extend(run.location.object());
                     if unreadable.insert((stream, number)) {
                         sources.stats.unreadable += 1;
                         sources.warnings.push(why);
@@ -94,9 +94,10 @@ fn take_whole_runs(sources: &mut Sources, owner: Option<&str>, deletion: &Deleti
         if !is_owned || !deletion.touches(&stream.labels, Timestamp::MIN, Timestamp::MAX) {
             continue;
         }
+        let is_applied = |object: usize| sources.objects[object].footer.deletes >= deletion.number;
+        stream.list_runs(&sources.objects, |piece| !is_applied(piece.object) && deletion.reaches_between(piece.min, piece.max));
         for (place, run) in stream.runs.iter_mut().enumerate() {
-            let is_applied = run.place.object().is_some_and(|object| sources.objects[object].footer.deletes >= deletion.number);
-            if is_applied || !deletion.reaches_between(run.min, run.max) {
+            if run.location.object().is_some_and(is_applied) || !deletion.reaches_between(run.min, run.max) {
                 continue;
             }
             if deletion.takes_all(run.min, run.max) {
@@ -119,9 +120,9 @@ async fn search(
     let (mut in_memory, mut places, mut blocks) = (Vec::new(), FxHashMap::default(), BTreeMap::<usize, Blocks>::new());
     for (stream, number) in runs {
         let (labels, source) = (&sources.streams[stream].labels, &sources.streams[stream].runs[number]);
-        match &source.place {
-            Place::Memory(rows) => in_memory.push(((stream, number), labels.clone(), rows.clone())),
-            Place::Block { object, at } => {
+        match &source.location {
+            RunLocation::Memory(rows) => in_memory.push(((stream, number), labels.clone(), rows.clone())),
+            RunLocation::Block { object, at } => {
                 let run = sources.objects[*object].footer.run(*at);
                 places.insert((sources.objects[*object].object.id(), at.block, run.stream), (stream, number));
                 let run = UnitRun { labels: labels.clone(), run: *run, order: source.order, keep: None };
@@ -153,7 +154,7 @@ async fn passing(
     deletion: &Deletion,
     blocks: Blocks,
 ) -> Result<Vec<(BlockRef, Vec<UnitRun>)>, QueryError> {
-    let asked = blocks.iter().map(|(number, runs)| (&open.footer.blocks[*number as usize], |name: &str| have_label(runs, name)));
+    let asked = blocks.iter().map(|(number, runs)| (&open.footer.blocks[*number as usize..][..1], |name: &str| have_label(runs, name)));
     let questions = Questions::new(deletion.probe(), asked);
     let passing = questions.passing(reader, open).await?;
     let blocks = blocks.into_iter().filter(|(number, _)| passing[*number as usize]);

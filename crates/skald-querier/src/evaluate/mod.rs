@@ -5,7 +5,6 @@ mod columnar;
 pub(crate) mod counting;
 pub(crate) mod deleted;
 mod filter;
-pub(crate) mod first;
 mod job;
 mod lent;
 pub(crate) mod operator;

@@ -87,7 +87,7 @@ fn of_leaf(leaf: &LeafProfile) -> Value {
             "requests": stats.index.requests,
             "bytes": stats.index.bytes,
         },
-        "streams": index.streams,
+        "streams": index.streams.len(),
         "chunks_in_memory": index.chunks_in_memory,
         "runs": index.runs,
         "streams_ruled_out_by_index": index.streams_ruled_out,

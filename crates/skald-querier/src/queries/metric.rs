@@ -12,9 +12,9 @@ use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
+use crate::sources::Sources;
 use crate::sources::cache::LeafCache;
 use crate::sources::unit::units;
-use crate::sources::{Sources, StreamSources};
 use skald_logql::exec::{LeafState, MetricResult, RangeLeaf};
 use skald_logql::plan::{Direction, MetricPlan};
 use skald_rpc::FragmentQuery;
@@ -88,15 +88,15 @@ impl Querier {
         Ok((state, warnings, stats))
     }
 
-    fn shelf(&self, caller: &Caller, leaf: &RangeLeaf) -> Option<LeafCache> {
+    fn leaf_cache(&self, caller: &Caller, leaf: &RangeLeaf) -> Option<LeafCache> {
         LeafCache::of(self.cache(), &self.reader(caller).catalog, caller, leaf)
     }
 
     /// Counts the days that are wholly in the result cache, and removes them from `scan`.
     async fn cached_days(&self, caller: &Caller, leaf: &Arc<RangeLeaf>, scan: &mut Scan<'_>) -> Result<Counted, QueryError> {
         let (mut parts, mut stats) = (Vec::new(), QueryStats::default());
-        if let Some(shelf) = self.shelf(caller, leaf) {
-            scan.skip(|day| shelf.look_up_day(day, &mut stats.cache).map(|of_day| parts.extend(of_day)).is_some());
+        if let Some(cache) = self.leaf_cache(caller, leaf) {
+            scan.skip(|day| cache.look_up_day(day, &mut stats.cache).map(|of_day| parts.extend(of_day)).is_some());
         }
         let (mut state, work) = (LeafState::new(leaf.clone()), caller.work().clone());
         let steps = stats.cache.received_bytes as usize / BYTES_PER_STEP;
@@ -122,12 +122,12 @@ impl Querier {
         before: Counted,
     ) -> Result<Counted, QueryError> {
         let Counted { state, held, mut warnings, mut stats, mut unread } = before;
-        let (of_leaf, shelf, work) = (leaf.clone(), self.shelf(caller, leaf), caller.work().clone());
-        let steps = StreamSources::steps(&sources.streams);
+        let (of_leaf, cache, work) = (leaf.clone(), self.leaf_cache(caller, leaf), caller.work().clone());
+        let steps = sources.steps;
         let begin = move || {
             let _timer = work.time(Step::Directory);
             drop(held);
-            let (counting, mut sources, stats) = Counting::begin(of_leaf, state, shelf, sources, &work)?;
+            let (counting, mut sources, stats) = Counting::begin(of_leaf, state, cache, sources, &work)?;
             // The first units to be read take over the counts obtained without reading. Check now that they fit the budget.
             work.budget().hold(counting.heap_bytes())?;
             let units = units(&mut sources);

@@ -12,6 +12,7 @@ pub(crate) mod patterns;
 pub(crate) mod querier;
 mod query;
 mod scan;
+mod slice;
 pub(crate) mod spread;
 pub(crate) mod survey;
 pub(crate) mod tail;

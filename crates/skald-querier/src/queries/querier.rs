@@ -13,7 +13,7 @@ use crate::request::queue::{Queue, QueueBounds};
 use crate::request::record::Record;
 use crate::request::work::Work;
 use crate::sources::cache::ResultCache;
-use crate::sources::overlap::KnownOverlaps;
+use crate::sources::copies::OverlapCache;
 use crate::sources::reader::Reader;
 use skald_config::{Config, TenantLimits};
 use skald_deletes::Deletes;
@@ -64,7 +64,7 @@ struct Inner {
     tails: Tails,
     exports: Exports,
     cache: Arc<ResultCache>,
-    overlaps: Arc<KnownOverlaps>,
+    overlaps: Arc<OverlapCache>,
     metrics: Metrics,
 }
 
@@ -92,7 +92,7 @@ impl Querier {
             fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.cache_bytes().results, metrics.clone())),
-            overlaps: Arc::new(KnownOverlaps::new(config.cache_bytes().overlaps, metrics.overlap_cache_bytes.clone())),
+            overlaps: Arc::new(OverlapCache::new(config.cache_bytes().overlaps, metrics.overlap_cache_bytes.clone())),
             config,
             metrics,
         };

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use skald_logql::exec::{Profile, ProfileClock, StageProfile};
 use skald_logql::plan::Operator;
 use skald_model::seam::Clock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,10 +50,11 @@ pub(crate) struct LeafProfile {
 }
 
 /// What remains to be read after the index lookup.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct IndexProfile {
     pub(crate) objects: u64,
-    pub(crate) streams: u64,
+    /// Fingerprints, so that a stream in several sources counts once.
+    pub(crate) streams: HashSet<u128>,
     pub(crate) streams_ruled_out: u64,
     pub(crate) blocks: u64,
     pub(crate) blocks_without_streams: u64,
@@ -65,9 +66,9 @@ pub(crate) struct IndexProfile {
 }
 
 impl IndexProfile {
-    fn add(&mut self, other: &IndexProfile) {
+    fn add(&mut self, other: IndexProfile) {
         self.objects += other.objects;
-        self.streams += other.streams;
+        self.streams.extend(other.streams);
         self.streams_ruled_out += other.streams_ruled_out;
         self.blocks += other.blocks;
         self.blocks_without_streams += other.blocks_without_streams;
@@ -159,7 +160,7 @@ impl Profiler {
     }
 
     /// Adds index lookup results to the current leaf.
-    pub(crate) fn found(&self, found: &IndexProfile) {
+    pub(crate) fn found(&self, found: IndexProfile) {
         self.leaf(|leaf| leaf.index.add(found));
     }
 

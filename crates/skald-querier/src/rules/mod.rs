@@ -3,7 +3,7 @@
 mod shared_scan;
 
 use crate::http::query_log::Ending;
-use crate::sources::days::Days;
+use crate::sources::listing::Days;
 use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
 use async_trait::async_trait;
 use axum::http::StatusCode;
@@ -74,13 +74,13 @@ impl skald_rpc::Querier for Querier {
         let find = async {
             let wanted = shared_scan::streams_of(&caller, selector).await?;
             let reader = self.reader(&caller);
-            Days::find(self.ingester(), &reader, &caller, wanted, range).await?.all(&reader, range).await
+            Days::find(self.ingester(), &reader, &caller, wanted, range).await?.all(&reader).await
         };
         let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
         if !sources.warnings.is_empty() {
             return Err(incomplete(&sources.warnings));
         }
-        Ok(sources.streams.iter().filter_map(|stream| stream.runs.iter().map(|run| run.max).max()).min())
+        Ok(sources.streams.iter().filter_map(|stream| stream.spans().map(|(_, _, max)| max).max()).min())
     }
 }
 

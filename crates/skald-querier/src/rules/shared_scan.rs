@@ -3,7 +3,6 @@
 use super::{Planned, TAGS};
 use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
-use crate::sources::StreamSources;
 use crate::sources::unit::units;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
@@ -55,7 +54,7 @@ impl Querier {
         let (reading, empty) = (reading(&leaves), Members::of(&leaves));
         let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone() };
         let mut sources = self.sources(caller, Arc::new(wanted), range).await?;
-        let (units, sources) = work.steps(StreamSources::steps(&sources.streams), move || Ok((units(&mut sources), sources))).await?;
+        let (units, sources) = work.steps(sources.steps, move || Ok((units(&mut sources), sources))).await?;
         let (mut states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
         let (warnings, stats) = outcome.joined(sources);
         work.record().answered(&stats, warnings.len());

@@ -10,8 +10,8 @@
 use crate::metrics::Metrics;
 use crate::request::caller::Caller;
 use crate::request::stats::CacheStats;
-use crate::sources::Sources;
-use crate::sources::days::StoredDay;
+use crate::sources::listing::StoredDay;
+use crate::sources::{Sources, StreamSources};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use skald_logql::exec::{PartialState, RangeLeaf};
@@ -117,12 +117,11 @@ pub(crate) struct LeafCache {
 }
 
 /// The result of a cache lookup for one object.
-pub(crate) enum Known {
-    Found(Arc<PartialState>),
-    /// A miss. The state can be cached once all its rows, which lie between these times, are counted.
-    Wanted(Timestamp, Timestamp),
-    /// Not cacheable.
-    Alone,
+pub(crate) enum ObjectLookup {
+    Hit(Arc<PartialState>),
+    /// The state can be cached once all its rows, which lie between these times, are counted.
+    Miss(Timestamp, Timestamp),
+    Uncacheable,
 }
 
 impl LeafCache {
@@ -160,34 +159,34 @@ impl LeafCache {
     }
 
     /// Looks up each object of `sources`, in order, and notes which objects make up its whole days.
-    pub(crate) fn look_up(&self, sources: &Sources) -> (Vec<Known>, CacheStats) {
+    pub(crate) fn look_up(&self, sources: &Sources) -> (Vec<ObjectLookup>, CacheStats) {
         let (mut stats, shares) = (CacheStats { requests: 1, ..CacheStats::default() }, shares(sources));
         self.keep_days(sources, &shares);
-        let known = shares.into_iter().zip(&sources.objects).enumerate().map(|(number, (share, open))| {
+        let lookups = shares.into_iter().zip(&sources.objects).enumerate().map(|(number, (share, open))| {
             let is_outside = sources.outside.contains(&number);
-            let (Share::All(min, max), false) = (share, is_outside && self.whole_only) else { return Known::Alone };
+            let (Share::All(min, max), false) = (share, is_outside && self.whole_only) else { return ObjectLookup::Uncacheable };
             stats.requested += 1;
             match self.state(open.object.id()) {
                 Some(state) => {
                     stats.found += 1;
                     stats.received_bytes += state.heap_bytes() as u64;
-                    Known::Found(state)
+                    ObjectLookup::Hit(state)
                 }
-                None if is_outside => Known::Alone,
-                None => Known::Wanted(min, max),
+                None if is_outside => ObjectLookup::Uncacheable,
+                None => ObjectLookup::Miss(min, max),
             }
         });
-        let known = known.collect();
+        let lookups = lookups.collect();
         self.cache.metrics.result_cache_hits.inc_by(stats.found);
         self.cache.metrics.result_cache_misses.inc_by(stats.requested - stats.found);
-        (known, stats)
+        (lookups, stats)
     }
 
     fn keep_days(&self, sources: &Sources, shares: &[Share]) {
         for day in sources.whole_days.iter().filter(|_| sources.warnings.is_empty()) {
             let objects = sources.objects.iter().map(|open| &open.object).zip(shares);
             let objects = objects.filter(|(object, share)| object.name.table.day == day.day && **share != Share::Nothing);
-            if let Some(objects) = objects.map(|(object, share)| (*share != Share::Part).then(|| object.id())).collect() {
+            if let Some(objects) = objects.map(|(object, share)| (*share != Share::Partial).then(|| object.id())).collect() {
                 self.insert(Subject::Day(*day), Entry::Objects(objects));
             }
         }
@@ -227,23 +226,20 @@ enum Share {
     /// They lie between these times.
     All(Timestamp, Timestamp),
     /// Others are deleted, unreadable or copies.
-    Part,
+    Partial,
 }
 
 /// For each object of `sources`.
 fn shares(sources: &Sources) -> Vec<Share> {
     let mut shares = vec![Share::Nothing; sources.objects.len()];
-    for run in sources.streams.iter().flat_map(|stream| &stream.runs) {
-        let Some(object) = run.place.object() else { continue };
-        shares[object] = match (shares[object], &run.keep) {
-            (Share::Part, _) | (_, Some(_)) => Share::Part,
-            (Share::Nothing, None) => Share::All(run.min, run.max),
-            (Share::All(min, max), None) => Share::All(min.min(run.min), max.max(run.max)),
-        };
-    }
-    for object in &sources.partial {
-        if shares[*object] != Share::Nothing {
-            shares[*object] = Share::Part;
+    sources.streams.iter().flat_map(StreamSources::spans).for_each(|(object, min, max)| {
+        let Some(share) = object.map(|object| &mut shares[object]) else { return };
+        *share = if let Share::All(first, last) = *share { Share::All(first.min(min), last.max(max)) } else { Share::All(min, max) };
+    });
+    let masked = sources.streams.iter().flat_map(|stream| &stream.runs).filter(|run| run.keep.is_some());
+    for object in masked.filter_map(|run| run.location.object()).chain(sources.partial.iter().copied()) {
+        if shares[object] != Share::Nothing {
+            shares[object] = Share::Partial;
         }
     }
     shares

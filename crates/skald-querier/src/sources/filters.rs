@@ -7,6 +7,7 @@ use skald_block::{BlockEntry, FilterQuery};
 use skald_logql::exec::Probe;
 use skald_runtime::chain;
 use skald_store::OpenObject;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Number of blocks checked against a filter page per step.
@@ -50,15 +51,17 @@ pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&st
 }
 
 /// Distinct filter queries, each with the blocks that it is for. Usually one serves a whole object.
-pub(crate) struct Questions(Vec<(FilterQuery, Vec<u32>)>);
+pub(crate) struct Questions(Vec<(FilterQuery, Vec<Range<u32>>)>);
 
 impl Questions {
-    /// `blocks` are of one object. Each comes with a test for the labels of its selected streams.
-    pub(crate) fn new<'a, F: Fn(&str) -> bool>(probe: &Probe, blocks: impl Iterator<Item = (&'a BlockEntry, F)>) -> Self {
+    /// `groups` are neighbouring blocks of one object with the same column names, for all of which the first stands. Each group comes with
+    /// a test for the labels of its selected streams.
+    pub(crate) fn new<'a, F: Fn(&str) -> bool>(probe: &Probe, groups: impl Iterator<Item = (&'a [BlockEntry], F)>) -> Self {
         let names = probe.metadata_names();
         let (mut numbers, mut questions) = (FxHashMap::<Vec<Meaning>, usize>::default(), Vec::new());
         let (mut meanings, mut before, mut number) = (Vec::new(), None, 0);
-        for (block, is_label) in blocks {
+        for (blocks, is_label) in groups {
+            let block = &blocks[0];
             meanings.clear();
             meanings.extend(names.iter().map(|name| Meaning::of(name, block, is_label(name))));
             if before.as_ref() != Some(&meanings) {
@@ -68,7 +71,7 @@ impl Questions {
                 });
                 before = Some(meanings.clone());
             }
-            questions[number].1.push(block.number);
+            questions[number].1.push(block.number..block.number + blocks.len() as u32);
         }
         Questions(questions)
     }
@@ -103,7 +106,7 @@ impl Questions {
             let filters = open.footer.filters.as_ref().expect("checked above");
             for (query, blocks) in self.0 {
                 let matching = filters.matching_blocks(&query, &|number| pages.get(&number));
-                blocks.into_iter().for_each(|block| passing[block as usize] = matching.contains(block));
+                blocks.into_iter().flatten().for_each(|block| passing[block as usize] = matching.contains(block));
             }
             Ok(passing)
         };

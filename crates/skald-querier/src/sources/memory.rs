@@ -7,11 +7,11 @@ use futures::TryStreamExt;
 use skald_logql::exec::Pipeline;
 use skald_model::{DiskId, GenerationPart, TimeRange};
 use skald_rpc::{Copies, Coverage, Ingester, Listing, Replication, SelectError, SelectRequest, Selected, SelectedRows};
-use skald_store::{DataObject, Origin, ReportedObjects};
+use skald_store::ReportedObjects;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-/// The whole answer of the ingesters.
+/// The whole answer of the ingesters. [`super::copies`] applies what it says about copies.
 pub(crate) struct InMemory {
     /// The generation parts included in this result. Their data objects must not also be read.
     pub(crate) covered: HashSet<(DiskId, GenerationPart)>,
@@ -25,13 +25,6 @@ pub(crate) struct InMemory {
 }
 
 impl InMemory {
-    /// The part of `range` in which an object may have entries that no other replica provides.
-    pub(crate) fn needed_of(&self, object: &DataObject, range: TimeRange) -> TimeRange {
-        let Origin::Incoming { disk, first, .. } = object.name.origin else { return range };
-        let copies = self.copies.get(&disk).filter(|copies| first.generation >= copies.since);
-        TimeRange { start: copies.map_or(range.start, |copies| copies.needed_from.max(range.start)), ..range }
-    }
-
     /// Cost of visiting every chunk, in steps.
     pub(crate) fn steps(&self) -> usize {
         steps(&self.rows)
@@ -43,7 +36,7 @@ pub(crate) fn steps(rows: &[SelectedRows]) -> usize {
 }
 
 /// Which data to request for each stream.
-pub(crate) enum Part<'a> {
+pub(crate) enum Contents<'a> {
     Labels(Listing),
     Rows,
     /// At least the rows that can pass the pipeline.
@@ -56,17 +49,17 @@ pub(crate) async fn select(
     reader: &Reader,
     view: &View,
     range: TimeRange,
-    part: Part<'_>,
+    contents: Contents<'_>,
 ) -> Result<InMemory, QueryError> {
     let with_objects = reader.catalog.needs_telling();
     // Within one process, sharing rows is cheaper than filtering them.
     let line_filters =
-        if let (Part::RowsFor(pipeline), true) = (&part, with_objects) { pipeline.line_filters_text() } else { String::new() };
+        if let (Contents::RowsFor(pipeline), true) = (&contents, with_objects) { pipeline.line_filters_text() } else { String::new() };
     let request = SelectRequest {
         selectors: view.texts(),
         line_filters,
         range,
-        listing: if let Part::Labels(listing) = part { Some(listing) } else { None },
+        listing: if let Contents::Labels(listing) = contents { Some(listing) } else { None },
         with_objects,
         replication: Replication::Ignore,
         room: reader.work.budget().limit(),

@@ -1,5 +1,5 @@
 use crate::request::work::Work;
-use crate::sources::overlap::KnownOverlaps;
+use crate::sources::copies::OverlapCache;
 use skald_model::seam::CpuPool;
 use skald_store::Catalog;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub(crate) struct Reader {
     pub(crate) catalog: Arc<Catalog>,
-    pub(crate) overlaps: Arc<KnownOverlaps>,
+    pub(crate) overlaps: Arc<OverlapCache>,
     pub(crate) pool: Arc<dyn CpuPool>,
     pub(crate) work: Work,
 }

@@ -2,9 +2,9 @@
 
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
+use crate::sources::listing::{Sieve, Sifted};
 use crate::sources::memory::InMemory;
 use crate::sources::reader::Reader;
-use crate::sources::sieve::{Sieve, Sifted};
 use crate::sources::tenants::View;
 use futures::{Stream, StreamExt};
 use skald_block::StreamTable;
@@ -41,10 +41,10 @@ pub(crate) struct IndexedTable {
     pub(crate) is_whole: bool,
 }
 
-/// An object and its matching streams, sorted by number. Only a sieve can leave none. Charged to the budget until dropped.
+/// An object and its matching streams. Charged to the budget until dropped.
 pub(crate) struct Matched {
     pub(crate) open: Arc<OpenObject>,
-    pub(crate) streams: Vec<(u32, Labels)>,
+    pub(crate) streams: Chosen,
     /// Whether `streams` includes matching streams with no rows in the range. An index omits those.
     pub(crate) has_all: bool,
     pub(crate) sifted: Sifted,
@@ -54,14 +54,14 @@ pub(crate) struct Matched {
 impl Matched {
     /// Upper bound on the steps needed to visit every run. Each run ends at the end of its stream or block.
     pub(crate) fn steps(&self) -> usize {
-        self.streams.len() + self.open.footer.blocks.len()
+        self.sifted.places.as_ref().map_or(self.streams.numbers.len(), Vec::len) + self.open.footer.blocks.len()
     }
 }
 
 /// Selects streams from an object's stream table, in ascending order.
 pub(crate) type Choose = dyn Fn(&StreamTable) -> Vec<u32> + Send + Sync;
 
-/// The selected streams of an object. A table's label sets are made last, for the streams that are left.
+/// The selected streams of an object. A table's label sets are made only on demand.
 pub(crate) struct Chosen {
     /// Ascending.
     pub(crate) numbers: Vec<u32>,
@@ -85,21 +85,18 @@ impl Chosen {
         }
     }
 
-    /// `stays` has a flag for each stream.
-    pub(crate) fn retain(&mut self, stays: &[bool]) {
-        fn retain<T>(list: &mut Vec<T>, mut stays: std::slice::Iter<'_, bool>) {
-            list.retain(|_| stays.next() == Some(&true));
-        }
-        retain(&mut self.numbers, stays.iter());
-        if let ChosenLabels::Listed(labels) = &mut self.labels {
-            retain(labels, stays.iter());
+    pub(crate) fn labels(&self, place: usize) -> Labels {
+        match &self.labels {
+            ChosenLabels::InTable(table) => table.labels(self.numbers[place]),
+            ChosenLabels::Listed(labels) => labels[place].clone(),
         }
     }
 
-    fn with_labels(self) -> Vec<(u32, Labels)> {
-        match self.labels {
-            ChosenLabels::InTable(table) => self.numbers.into_iter().map(|stream| (stream, table.labels(stream))).collect(),
-            ChosenLabels::Listed(labels) => self.numbers.into_iter().zip(labels).collect(),
+    /// A stream's [`Labels::wide_fingerprint`], unless its labels would have to be made for that.
+    pub(crate) fn ready_fingerprint(&self, place: usize) -> Option<u128> {
+        match &self.labels {
+            ChosenLabels::InTable(table) => table.ready_fingerprint(self.numbers[place]),
+            ChosenLabels::Listed(labels) => Some(labels[place].wide_fingerprint()),
         }
     }
 }
@@ -157,7 +154,7 @@ impl Tables {
         in_memory: &InMemory,
         avoid: &HashSet<String>,
     ) -> Self {
-        let is_asked = |object: &DataObject| object.name.flushed_from().is_none_or(|at| !in_memory.covered.contains(&at));
+        let is_asked = |object: &DataObject| !in_memory.covers(object);
         let opened = futures::stream::iter(tables).map(|table| open_index(reader, table, avoid)).buffered(OPEN_MAX);
         let opened: Vec<(Arc<Table>, Option<Arc<OpenIndex>>)> = opened.collect().await;
         let mut found = Tables { warnings: in_memory.missing.clone(), ..Tables::default() };
@@ -262,7 +259,7 @@ async fn open_one(
     }
     let table_bytes = table.as_ref().map_or(0, |table| table.heap_bytes());
     let has_all = table.is_some();
-    let mut held = budget.hold((open.heap_bytes() + table_bytes) as u64)?;
+    let held = budget.hold((open.heap_bytes() + table_bytes) as u64)?;
     let chosen = match (wanted, table) {
         (StreamChoice::Among(choose), Some(table)) => {
             reader.work.steps(table.len(), move || Ok(Chosen { numbers: choose(&table), labels: ChosenLabels::InTable(table) })).await?
@@ -273,13 +270,11 @@ async fn open_one(
         }
         (StreamChoice::Among(_), None) => return Ok(Opened::NothingWanted),
     };
-    let (chosen, sifted) = match sieve {
+    let (streams, sifted) = match sieve {
         _ if chosen.numbers.is_empty() => return Ok(Opened::NothingWanted),
         Some(sieve) => sieve.sift(reader, &open, chosen).await?,
         None => (chosen, Sifted::default()),
     };
-    let streams = reader.work.steps(chosen.numbers.len(), move || Ok(chosen.with_labels())).await?;
-    held.resize(open.heap_bytes() as u64 + streams.iter().map(|(_, labels)| label_bytes(labels)).sum::<u64>())?;
     Ok(Opened::Matched(Matched { open, streams, has_all, sifted, held }))
 }
 

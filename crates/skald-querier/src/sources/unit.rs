@@ -1,7 +1,7 @@
 //! Units of evaluation: an in-memory chunk, or a block with its runs.
 
 use crate::sources::fetch::BlockRef;
-use crate::sources::{Place, RunSource, Sources, StreamSources};
+use crate::sources::{RunLocation, RunSource, Sources, StreamSources};
 use skald_block::Run;
 use skald_logql::exec::{LineNeed, RequiredColumns, Selection};
 use skald_model::{Labels, Rows, Timestamp};
@@ -72,14 +72,17 @@ impl Unit {
 /// One unit for each chunk of memory and each block, with all its runs.
 pub(crate) fn units(sources: &mut Sources) -> Vec<Unit> {
     let Sources { objects, streams, .. } = sources;
-    let runs = streams.iter_mut().flat_map(|StreamSources { labels, runs }| std::iter::repeat(&*labels).zip(runs.drain(..)));
+    let runs = streams.iter_mut().flat_map(|StreamSources { labels, pieces, runs }| {
+        let of_pieces = pieces.drain(..).flat_map(|piece| piece.runs(&objects[piece.object]));
+        std::iter::repeat(&*labels).zip(runs.drain(..).chain(of_pieces))
+    });
     // A run that is entirely duplicates need not be read.
     let runs = runs.filter(|(_, run)| run.keep.as_ref().is_none_or(|keep| !keep.is_empty()));
     let mut blocks: Vec<Vec<Vec<UnitRun>>> = vec![Vec::new(); objects.len()];
     let mut units = Vec::new();
-    runs.for_each(|(labels, RunSource { order, place, keep, .. })| match place {
-        Place::Memory(rows) => units.push(Unit::Memory { labels: labels.clone(), rows, order, keep }),
-        Place::Block { object, at } => {
+    runs.for_each(|(labels, RunSource { order, location, keep, .. })| match location {
+        RunLocation::Memory(rows) => units.push(Unit::Memory { labels: labels.clone(), rows, order, keep }),
+        RunLocation::Block { object, at } => {
             let (blocks, block, run) = (&mut blocks[object], at.block as usize, *objects[object].footer.run(at));
             blocks.resize_with(blocks.len().max(block + 1), Vec::new);
             blocks[block].push(UnitRun { labels: labels.clone(), run, order, keep });

@@ -102,12 +102,30 @@ fn a_log_query_without_filters_opens_few_objects_of_a_day() {
     for (text, forward, limit, want, objects) in [
         (r#"{app=~"00[0-4]."}"#, false, 5, vec![23; 5], 4),
         (r#"{app=~"00[0-4]."}"#, true, 5, vec![0; 5], 4),
-        (r#"{app="0000"}"#, false, 3, vec![21, 22, 23], 24),
-        (r#"{app=~"00.."}"#, false, 2, vec![23; 2], 24),
+        (r#"{app="0000"}"#, false, 3, vec![21, 22, 23], 4),
+        (r#"{app="0000"}"#, false, 6, vec![18, 19, 20, 21, 22, 23], 24),
+        (r#"{app=~"00.."}"#, false, 2, vec![23; 2], 4),
     ] {
         let answer = ask(&world, QueryRequest { forward, limit, ..request(text, 0, 24) }).expect("answered");
         assert_eq!((hours(&answer), answer.stats.footers), (want, objects), "{text} {forward} {limit}");
     }
+}
+
+#[test]
+fn an_explained_query_does_what_it_does_otherwise() {
+    let stats = |is_explained: bool| {
+        let mut world = world(3, 5, Config::default(), Limits::default());
+        (72..96).for_each(|hour| store(&mut world, (0..5).map(|stream| (stream, hour))));
+        [HOURLY, HOURLY, ALL, r#"{app=~".+"} |= "entry""#, r#"{app=~".+"} |= "nowhere""#].map(|text| {
+            let caller = caller(&world);
+            let profiler = is_explained.then(|| caller.work().profile());
+            let stats = block_on(world.querier.query(&caller, request(text, 0, 96))).expect("answered").stats;
+            let streams = profiler.map(|profiler| profiler.take().leaves[0].index.streams.len());
+            assert!(streams.is_none_or(|streams| streams == if stats.footers > 0 { 5 } else { 0 }), "{text}: {streams:?}");
+            (stats.footers, stats.blocks_read, stats.blocks_skipped, stats.cache.found)
+        })
+    };
+    assert_eq!(stats(true), stats(false));
 }
 
 #[test]
@@ -220,6 +238,32 @@ proptest! {
         want.sort_unstable();
         for forward in [true, false] {
             let answer = ask(&world, QueryRequest { forward, limit: limit as _, ..request(ALL, from, from + length) }).expect("answered");
+            let limit = limit.min(want.len());
+            prop_assert_eq!(hours(&answer), if forward { &want[..limit] } else { &want[want.len() - limit..] });
+        }
+    }
+
+    #[test]
+    fn runs_that_reach_into_several_slices_give_each_entry_once(
+        objects in prop::collection::vec((prop::collection::vec((0..3usize, 0..24i64), 1..30), 8..60usize, 1..3u128), 1..12),
+        in_memory in prop::collection::vec((0..3usize, 0..24i64), 0..6),
+        (deleted_from, deleted, limit) in (0..24i64, 1..20i64, 1..12usize),
+    ) {
+        let (mut world, mut all) = (World::new(Config::default(), Limits::default()), BTreeSet::from_iter(in_memory.clone()));
+        remember(&world, in_memory);
+        for (entries, block_bytes, disk) in objects {
+            all.extend(&entries);
+            world.disk = DiskId(disk);
+            world.store(&tenant("t"), &streams(entries), block_bytes);
+        }
+        let (first, last) = (Timestamp(deleted_from * HOUR), Timestamp((deleted_from + deleted) * HOUR - 1));
+        block_on(world.deletes.add(&tenant("t"), r#"{app!="0002", app=~".+"}"#, first, last)).expect("accepted");
+        all.retain(|(stream, hour)| *stream == 2 || !(deleted_from..deleted_from + deleted).contains(hour));
+        let mut want: Vec<i64> = all.iter().map(|(_, hour)| *hour).collect();
+        want.sort_unstable();
+        prop_assert_eq!(&hours(&ask(&world, request(HOURLY, 0, 24)).expect("answered")), &want);
+        for forward in [true, false] {
+            let answer = ask(&world, QueryRequest { forward, limit: limit as _, ..request(ALL, 0, 24) }).expect("answered");
             let limit = limit.min(want.len());
             prop_assert_eq!(hours(&answer), if forward { &want[..limit] } else { &want[want.len() - limit..] });
         }

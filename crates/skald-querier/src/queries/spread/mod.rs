@@ -66,8 +66,7 @@ impl Spread<'_> {
         let reader = self.querier.reader(self.caller);
         let (units, outcome) = reader.skip(units, &reading);
         let peers = self.querier.peers();
-        // Profiled queries run locally so that the profile covers every stage.
-        let Some(origin) = self.origin.filter(|_| peers.len() > 1 && reader.work.profiler().is_none()) else {
+        let Some(origin) = self.origin.filter(|_| peers.len() > 1) else {
             return reader.read(units, reading, self.counting.clone(), outcome).await;
         };
         let (own, shares) = self.share_out(units, &reading, &peers);

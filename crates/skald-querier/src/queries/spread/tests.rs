@@ -65,6 +65,17 @@ fn answers_are_the_same_when_another_querier_counts_its_share() {
 }
 
 #[test]
+fn an_explained_query_is_shared_too() {
+    let (querier, at) = (beside(&world(0), world(0).querier), Timestamp::from_secs(250));
+    let (caller, text) = (querier.caller(vec![tenant("t")], QueryTags::default()), r#"sum(count_over_time({app="a"} |= "kind" [1h]))"#);
+    let profiler = caller.work().profile();
+    let request = QueryRequest { text: text.into(), start: at, end: at, step: None, interval: Duration::ZERO, limit: 1, forward: true };
+    block_on(querier.query(&caller, request)).expect("it is answered");
+    assert!(querier.metrics().fragments_spread.get() > 0);
+    assert_eq!(profiler.take().leaves[0].stats.post_filter_lines, 250);
+}
+
+#[test]
 fn little_work_stays_where_it_is_asked_for() {
     let (this, other) = (world(1000), world(0));
     answers(&beside(&this, other.querier.clone()));

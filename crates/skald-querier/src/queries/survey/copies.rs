@@ -1,30 +1,28 @@
 //! Counts replicated entries without reading them.
 
+use super::summary::Summary;
 use super::{Found, Stream, Survey};
 use crate::request::error::QueryError;
-use crate::sources::piece::Piece;
+use crate::sources::copies::FullestCopy;
 use crate::sources::tables::label_bytes;
 use crate::sources::tenants::View;
 use rustc_hash::FxHashMap;
-use skald_model::{DiskId, Labels, Rows, Timestamp};
-use std::collections::BTreeMap;
+use skald_model::{Labels, Rows, Timestamp};
 use std::sync::Arc;
 
-/// For each stream, counts merged data plus the copy of the ingester with the most rows. This is exact if the replicas agree.
-/// Otherwise entries that it missed may not be counted until the copies are merged.
+/// For each stream, counts merged data plus the fullest copy of the rest.
 pub(super) struct OneCopy<S> {
     inner: S,
     /// One per tenant; the list is short.
     views: Vec<View>,
-    copies: FxHashMap<(usize, Labels), BTreeMap<DiskId, Copy>>,
+    copies: FxHashMap<(usize, Labels), FullestCopy<IngesterCopy>>,
     bytes: usize,
 }
 
 /// One ingester's copy of a stream.
 #[derive(Default)]
-struct Copy {
-    rows: u64,
-    pieces: Vec<Piece>,
+struct IngesterCopy {
+    summaries: Vec<Summary>,
     in_memory: Vec<(Arc<Rows>, Option<Vec<u32>>)>,
 }
 
@@ -37,12 +35,12 @@ impl<S: Survey> OneCopy<S> {
     pub(super) fn finish(mut self) -> Result<S, QueryError> {
         for ((view, labels), copies) in self.copies {
             let stream = Stream { view: &self.views[view], labels: &labels, copy_of: None };
-            let Some(most) = copies.into_values().max_by_key(|copy| copy.rows) else { continue };
+            let most = copies.finish();
             for (rows, keep) in &most.in_memory {
                 self.inner.add(&stream, &Found::Rows(rows, keep.as_deref()))?;
             }
-            if !most.pieces.is_empty() {
-                self.inner.add(&stream, &Found::Pieces(&most.pieces))?;
+            if !most.summaries.is_empty() {
+                self.inner.add(&stream, &Found::Summaries(&most.summaries))?;
             }
         }
         Ok(self.inner)
@@ -67,21 +65,20 @@ impl<S: Survey> Survey for OneCopy<S> {
         });
         let copies = self.copies.entry((view, stream.labels.clone())).or_insert_with(|| {
             self.bytes += label_bytes(stream.labels) as usize;
-            BTreeMap::new()
+            FullestCopy::default()
         });
-        let copy = copies.entry(disk).or_default();
         match found {
             Found::Some => {}
             Found::Rows(rows, keep) => {
-                copy.rows += keep.map_or(rows.len(), <[u32]>::len) as u64;
+                let copy = copies.add(disk, keep.map_or(rows.len(), <[u32]>::len) as u64);
                 copy.in_memory.push(((*rows).clone(), keep.map(<[u32]>::to_vec)));
             }
-            Found::Pieces(pieces) => {
-                copy.rows += pieces.iter().map(|piece| piece.rows).sum::<u64>();
-                copy.pieces.extend_from_slice(pieces);
+            Found::Summaries(summaries) => {
+                let copy = copies.add(disk, summaries.iter().map(|summary| summary.rows).sum());
+                copy.summaries.extend_from_slice(summaries);
             }
         }
-        self.bytes += size_of::<Piece>();
+        self.bytes += size_of::<Summary>();
         Ok(())
     }
 

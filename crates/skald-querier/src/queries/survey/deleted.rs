@@ -67,7 +67,7 @@ impl Deleted {
     ) -> Result<InMemory, QueryError> {
         // A stream that stands for others might be deleted.
         let listing = if self.deletions.is_empty() { listing } else { Listing::Streams };
-        let select = |range| memory::select(ingester, reader, view, range, memory::Part::Labels(listing.clone()));
+        let select = |range| memory::select(ingester, reader, view, range, memory::Contents::Labels(listing.clone()));
         let mut in_memory = select(self.range).await?;
         if self.deletions.is_empty() {
             return Ok(in_memory);

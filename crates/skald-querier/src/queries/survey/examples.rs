@@ -45,6 +45,7 @@ impl Examples {
 
 #[cfg(test)]
 mod tests {
+    use super::{Examples, Listing};
     use crate::request::caller::QueryTags;
     use crate::testing::{World, tenant};
     use futures::executor::block_on;
@@ -52,24 +53,19 @@ mod tests {
     use skald_config::{Config, Limits};
     use skald_logql::exec::Selector;
     use skald_model::{TimeRange, Timestamp};
-    use skald_testkit::{labels, rows};
+    use skald_testkit::{InlinePool, labels, rows};
     use std::collections::BTreeSet;
 
     #[test]
     fn one_stream_stands_for_all_with_its_value() {
         let mut world = World::new(Config::default(), Limits::default());
-        let long = "x".repeat(1000);
-        let stream = |pod: usize| (labels(&[("app", "a"), ("long", &long), ("pod", &format!("{pod:04}"))]), rows(&[(5, "a line")]));
-        world.store(&tenant("t"), &(0..2000).map(stream).collect::<Vec<_>>(), 1 << 20);
-        let peak = |name: &str| {
-            let (caller, all) = (world.querier.caller(vec![tenant("t")], QueryTags::default()), Selector::compile(&[]).expect("valid"));
-            let (values, _) = block_on(world.querier.label_values(&caller, &all, name, TimeRange::ALL)).expect("answered");
-            assert_eq!(Vec::from_iter(values), ["a"]);
-            caller.work().budget().peak()
-        };
-        // The first query learns the times of the object.
-        let (of_all, of_one) = (peak("app"), peak("app"));
-        assert!(2 * of_one < of_all, "{of_one} {of_all}");
+        let stream = |pod: usize| (labels(&[("app", ["a", "b"][pod / 10]), ("pod", &format!("{pod:02}"))]), rows(&[(5, "a line")]));
+        world.store(&tenant("t"), &(0..20).map(stream).collect::<Vec<_>>(), 1 << 20);
+        let object = block_on(world.catalog.objects(&tenant("t"), TimeRange::ALL)).remove(0);
+        let (_, table) = block_on(world.catalog.open_with_streams(&object, &InlinePool)).expect("it is there");
+        let examples = Examples::new(Listing::Values("app".into()));
+        let chosen = |all_count| examples.among(&table, (3..20).collect(), all_count);
+        assert_eq!([false, true, true].map(chosen), [Vec::from_iter(3..20), vec![3, 10], vec![]]);
     }
 
     #[test]

@@ -12,6 +12,7 @@ pub(crate) mod detected_labels;
 mod examples;
 pub(crate) mod index_stats;
 pub(crate) mod metadata;
+mod summary;
 pub(crate) mod volume;
 
 use crate::queries::querier::Querier;
@@ -19,12 +20,11 @@ use crate::request::budget::MemoryReservation;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
-use crate::sources::Place;
-use crate::sources::gather;
+use crate::sources::RunLocation;
+use crate::sources::copies::mask_duplicates;
+use crate::sources::listing::gather;
 use crate::sources::lookup::{self, Chosen, IndexBatch, IndexFailure};
 use crate::sources::memory::{self, InMemory};
-use crate::sources::overlap;
-use crate::sources::piece::Piece;
 use crate::sources::reader::Reader;
 use crate::sources::tables::{self, Choose, IndexedTable, Matched, Opened, StreamChoice, Tables};
 use crate::sources::tenants::View;
@@ -42,6 +42,7 @@ use skald_store::DataObject;
 use std::collections::{BTreeMap, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
+use summary::Summary;
 
 /// Number of streams processed between cancellation checks.
 const STREAMS_UNCHECKED: usize = 1024;
@@ -84,8 +85,8 @@ pub(crate) enum Found<'a> {
     Some,
     /// An in-memory chunk and its non-duplicate rows. `None` means all rows.
     Rows(&'a Arc<Rows>, Option<&'a [u32]>),
-    /// An object's rows, summarised per run or as a whole. Each piece overlaps the range.
-    Pieces(&'a [Piece]),
+    /// An object's rows, summarised per run or as a whole. Each summary overlaps the range.
+    Summaries(&'a [Summary]),
 }
 
 /// Compiles matchers on the CPU pool: large regular expressions take a while.
@@ -132,10 +133,10 @@ impl Querier {
         'anew: loop {
             let in_force = self.deletes().in_force().await?;
             in_force.check(caller.tenants(), range)?;
-            let mut asking = Asking::new(&reader, range, new());
+            let mut surveyor = Surveyor::new(&reader, range, new());
             for view in &views {
-                asking.deleted = Deleted::new(in_force.of(view.tenant()), range);
-                if let Some(index) = asking.ask(self.ingester(), view, &avoid).await? {
+                surveyor.deleted = Deleted::new(in_force.of(view.tenant()), range);
+                if let Some(index) = surveyor.ask(self.ingester(), view, &avoid).await? {
                     avoid.insert(index);
                     continue 'anew;
                 }
@@ -144,7 +145,7 @@ impl Querier {
             if std::mem::take(&mut is_first) && self.deletes().is_outdated(&in_force) {
                 continue;
             }
-            let Asking { survey, held, mut warnings, mut stats, .. } = asking;
+            let Surveyor { survey, held, mut warnings, mut stats, .. } = surveyor;
             // An object that was gone may have been merged or uploaded: look for it once more.
             if !warnings.is_empty() && misses.take().is_some_and(|before| reader.catalog.misses() > before) {
                 continue;
@@ -159,7 +160,7 @@ impl Querier {
 }
 
 /// A survey in progress.
-struct Asking<S> {
+struct Surveyor<S> {
     counts: bool,
     listing: Listing,
     reader: Reader,
@@ -176,10 +177,10 @@ struct Asking<S> {
 /// The streams for which the index is too coarse, by object number. An empty list means: only check that the object is readable.
 type Cut = BTreeMap<usize, Vec<(u32, Labels)>>;
 
-impl<S: Survey> Asking<S> {
+impl<S: Survey> Surveyor<S> {
     fn new(reader: &Reader, range: TimeRange, survey: S) -> Self {
         let held = reader.work.budget().hold_nothing();
-        Asking {
+        Surveyor {
             counts: survey.counts(),
             listing: survey.listing(),
             reader: reader.clone(),
@@ -195,7 +196,7 @@ impl<S: Survey> Asking<S> {
     /// Surveys one tenant from a single snapshot of memory and store. If an index fails, returns its name.
     async fn ask(&mut self, ingester: &dyn Ingester, view: &Arc<View>, avoid: &HashSet<String>) -> Result<Option<String>, QueryError> {
         let in_memory = match self.counts {
-            true => memory::select(ingester, &self.reader, view, self.range, memory::Part::Rows).await?,
+            true => memory::select(ingester, &self.reader, view, self.range, memory::Contents::Rows).await?,
             false => self.deleted.streams_in_memory(ingester, &self.reader, view, self.listing.clone()).await?,
         };
         let _store = self.reader.work.reads_store();
@@ -266,7 +267,7 @@ impl<S: Survey> Asking<S> {
     async fn count_memory(&mut self, view: &Arc<View>, disk: DiskId, rows: Vec<SelectedRows>) -> Result<(), QueryError> {
         let (view, deleted, work) = (view.clone(), self.deleted.clone(), self.reader.work.clone());
         let sources = gather::of_memory(&self.reader, rows, self.range).await?;
-        let sources = overlap::drop_duplicates(&self.reader, sources).await?;
+        let sources = mask_duplicates(&self.reader, sources).await?;
         self.stats.add(&sources.stats);
         let count = move |survey: &mut S, counted: &mut QueryStats| {
             for stream in &sources.streams {
@@ -274,7 +275,7 @@ impl<S: Survey> Asking<S> {
                 let of = Stream { view: &view, labels: &stream.labels, copy_of: Some(disk) };
                 let left = deleted.left_of(&stream.labels);
                 for run in &stream.runs {
-                    if let Place::Memory(rows) = &run.place {
+                    if let RunLocation::Memory(rows) = &run.location {
                         counted.memory_lines += run.keep.as_ref().map_or(rows.len(), Vec::len) as u64;
                         counted.memory_bytes += rows.line_bytes().len() as u64;
                         let keep = left.rows(rows, run.keep.as_deref());
@@ -393,9 +394,9 @@ impl<S: Survey> Asking<S> {
                     continue;
                 }
                 for reference in enough {
-                    let pieces = [Piece::of_reference(reference)];
-                    count_pieces(counted, &pieces);
-                    survey.add(&Stream { copy_of: disks[reference.object as usize], ..of }, &Found::Pieces(&pieces))?;
+                    let summaries = [Summary::of_reference(reference)];
+                    count_summaries(counted, &summaries);
+                    survey.add(&Stream { copy_of: disks[reference.object as usize], ..of }, &Found::Summaries(&summaries))?;
                 }
                 closer.iter().for_each(|one| cut.entry(one.object as usize).or_default().push((one.stream, labels.clone())));
             }
@@ -427,11 +428,12 @@ impl<S: Survey> Asking<S> {
         let steps = if self.counts { usize::MAX } else { matched.steps() };
         let (view, deleted, work) = (view.clone(), self.deleted.clone(), self.reader.work.clone());
         let add = move |survey: &mut S, counted: &mut QueryStats| {
-            let mut pieces = Vec::new();
-            for (at, (stream, labels)) in matched.streams.iter().enumerate() {
+            let mut summaries = Vec::new();
+            for (at, stream) in matched.streams.numbers.iter().enumerate() {
                 if at % STREAMS_UNCHECKED == 0 {
                     work.check()?;
                 }
+                let labels = &matched.streams.labels(at);
                 let left = deleted.left_of(labels);
                 let mut runs = matched.open.footer.runs_of(*stream).map(|(_, run)| run);
                 let of = Stream { view: &view, labels, copy_of: matched.open.object.name.disk() };
@@ -441,11 +443,16 @@ impl<S: Survey> Asking<S> {
                     }
                     continue;
                 }
-                pieces.clear();
-                pieces.extend(runs.filter(|run| left.overlaps(run.min_time, run.max_time)).map(Piece::of_run));
-                if !pieces.is_empty() {
-                    count_pieces(counted, &pieces);
-                    survey.add(&of, &Found::Pieces(&pieces))?;
+                summaries.clear();
+                let whole = Summary::of_totals(&matched.open.footer.totals_of(*stream));
+                if left.overlaps(whole.min, whole.max) && left.is_uncut(whole.min, whole.max) && survey.is_enough(whole.min, whole.max) {
+                    summaries.push(whole);
+                } else {
+                    summaries.extend(runs.filter(|run| left.overlaps(run.min_time, run.max_time)).map(Summary::of_run));
+                }
+                if !summaries.is_empty() {
+                    count_summaries(counted, &summaries);
+                    survey.add(&of, &Found::Summaries(&summaries))?;
                 }
             }
             Ok(())
@@ -462,7 +469,7 @@ enum Listed {
 }
 
 /// Updates the stats for entries counted from a directory.
-fn count_pieces(counted: &mut QueryStats, pieces: &[Piece]) {
-    counted.object_lines += pieces.iter().map(|piece| piece.rows).sum::<u64>();
-    counted.object_bytes += pieces.iter().map(|piece| piece.line_bytes).sum::<u64>();
+fn count_summaries(counted: &mut QueryStats, summaries: &[Summary]) {
+    counted.object_lines += summaries.iter().map(|summary| summary.rows).sum::<u64>();
+    counted.object_bytes += summaries.iter().map(|summary| summary.line_bytes).sum::<u64>();
 }

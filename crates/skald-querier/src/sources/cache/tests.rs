@@ -69,16 +69,16 @@ fn cache(size: u64) -> Arc<ResultCache> {
 #[test]
 fn the_cache_is_bounded_and_large_states_stay_out() {
     let (cache, catalog, leaf) = (cache(64 << 10), catalog(40), leaf(COUNT));
-    let shelf = LeafCache::of(&cache, &catalog, &caller(), &leaf).expect("may be kept");
+    let leaf_cache = LeafCache::of(&cache, &catalog, &caller(), &leaf).expect("may be kept");
     let objects = block_on(catalog.objects(&owner(), TimeRange::ALL));
-    shelf.keep(&objects[0], state(&leaf, 1000));
-    assert_eq!((shelf.kept().stored, cache.entries.len()), (0, 0));
+    leaf_cache.keep(&objects[0], state(&leaf, 1000));
+    assert_eq!((leaf_cache.kept().stored, cache.entries.len()), (0, 0));
     let small = state(&leaf, 60);
     for object in &objects {
-        shelf.keep(object, small.clone());
+        leaf_cache.keep(object, small.clone());
         assert!(cache.entries.weight() <= 64 << 10);
     }
-    assert_eq!(shelf.kept(), CacheStats { stored: 40, stored_bytes: 40 * small.heap_bytes() as u64, ..CacheStats::default() });
+    assert_eq!(leaf_cache.kept(), CacheStats { stored: 40, stored_bytes: 40 * small.heap_bytes() as u64, ..CacheStats::default() });
     let held = cache.entries.len();
     assert!((1..40).contains(&held), "{held} of {} bytes", small.heap_bytes());
     assert_eq!(cache.metrics.result_cache_bytes.get(), cache.entries.weight() as i64);
@@ -87,9 +87,9 @@ fn the_cache_is_bounded_and_large_states_stay_out() {
 #[test]
 fn states_of_removed_objects_go() {
     let (cache, catalog, leaf) = (cache(1 << 20), catalog(3), leaf(COUNT));
-    let shelf = LeafCache::of(&cache, &catalog, &caller(), &leaf).expect("may be kept");
+    let leaf_cache = LeafCache::of(&cache, &catalog, &caller(), &leaf).expect("may be kept");
     for object in block_on(catalog.objects(&owner(), TimeRange::ALL)) {
-        shelf.keep(&object, state(&leaf, 1));
+        leaf_cache.keep(&object, state(&leaf, 1));
     }
     let by = skald_store::Publisher { disk: DiskId(1), random: Arc::new(skald_testkit::SeededRandom::new(1)) };
     block_on(catalog.remove_day(&owner(), Day::of(Timestamp(0)), &by)).expect("the store takes it");
@@ -102,14 +102,14 @@ fn states_of_removed_objects_go() {
 fn what_is_kept_is_found_by_the_same_question() {
     let (cache, catalog, leaf) = (cache(1 << 20), catalog(1), leaf(COUNT));
     let object = block_on(catalog.objects(&owner(), TimeRange::ALL)).remove(0);
-    let shelf = |text: &str, caller: &Caller| LeafCache::of(&cache, &catalog, caller, &self::leaf(text)).expect("may be kept");
-    shelf(COUNT, &caller()).keep(&object, state(&leaf, 1));
-    let found = |shelf: LeafCache| shelf.state(object.id()).is_some();
-    assert!(found(shelf(COUNT, &caller())));
-    assert!(!found(shelf(r#"bytes_over_time({app="a"}[10s])"#, &caller())));
+    let leaf_cache = |text: &str, caller: &Caller| LeafCache::of(&cache, &catalog, caller, &self::leaf(text)).expect("may be kept");
+    leaf_cache(COUNT, &caller()).keep(&object, state(&leaf, 1));
+    let found = |leaf_cache: LeafCache| leaf_cache.state(object.id()).is_some();
+    assert!(found(leaf_cache(COUNT, &caller())));
+    assert!(!found(leaf_cache(r#"bytes_over_time({app="a"}[10s])"#, &caller())));
     let two = vec![owner(), TenantId::parse("u").expect("valid")];
     assert!(
-        !found(shelf(
+        !found(leaf_cache(
             COUNT,
             &Caller::new(two.into(), &Limits::default(), QueryTags::default(), crate::request::work::tests::work(1 << 20))
         )),

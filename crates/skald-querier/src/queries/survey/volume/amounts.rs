@@ -3,7 +3,7 @@
 use super::buckets::Buckets;
 use super::totals::Amount;
 use crate::queries::survey::Found;
-use crate::sources::piece::Piece;
+use crate::queries::survey::summary::Summary;
 use skald_block::DERIVED_VALUE_BYTES;
 use skald_model::{Rows, Timestamp};
 
@@ -20,7 +20,7 @@ impl Found<'_> {
         match self {
             Found::Some => {}
             Found::Rows(rows, keep) => of_rows(rows, *keep, buckets, weighing, &mut add),
-            Found::Pieces(pieces) => pieces.iter().for_each(|piece| of_piece(piece, buckets, weighing, &mut add)),
+            Found::Summaries(summaries) => summaries.iter().for_each(|summary| of_summary(summary, buckets, weighing, &mut add)),
         }
     }
 }
@@ -62,18 +62,18 @@ fn of_rows(rows: &Rows, keep: Option<&[u32]>, buckets: &Buckets, weighing: Weigh
     current.into_iter().for_each(|(bucket, amount)| add(bucket, amount));
 }
 
-/// Splits a piece at bucket boundaries. Takes one step per non-empty bucket.
-fn of_piece(piece: &Piece, buckets: &Buckets, weighing: Weighing, add: &mut impl FnMut(u32, Amount)) {
+/// Splits a summary at bucket boundaries. Takes one step per non-empty bucket.
+fn of_summary(summary: &Summary, buckets: &Buckets, weighing: Weighing, add: &mut impl FnMut(u32, Amount)) {
     let bytes = |rows: u64| match weighing {
-        Weighing::Lines => piece.share(piece.line_bytes, rows),
-        Weighing::LinesAndMetadata => piece.share(piece.line_bytes, rows) + piece.share(piece.metadata_bytes, rows),
+        Weighing::Lines => summary.share(summary.line_bytes, rows),
+        Weighing::LinesAndMetadata => summary.share(summary.line_bytes, rows) + summary.share(summary.metadata_bytes, rows),
     };
     let (start, end) = buckets.ends();
-    let mut done = piece.rows_before(start);
-    let all = if piece.max <= end { piece.rows } else { piece.rows_before(Timestamp(end.0.saturating_add(1))) };
+    let mut done = summary.rows_before(start);
+    let all = if summary.max <= end { summary.rows } else { summary.rows_before(Timestamp(end.0.saturating_add(1))) };
     while done < all {
-        let Some(bucket) = buckets.bucket_of(piece.time_of(done)) else { return };
-        let until = buckets.after(bucket).map_or(all, |after| piece.rows_before(after).min(all)).max(done + 1);
+        let Some(bucket) = buckets.bucket_of(summary.time_of(done)) else { return };
+        let until = buckets.after(bucket).map_or(all, |after| summary.rows_before(after).min(all)).max(done + 1);
         add(bucket, Amount { entries: until - done, bytes: bytes(until) - bytes(done) });
         done = until;
     }
@@ -95,10 +95,10 @@ mod tests {
             start in 0i64..10_000, len in 0i64..10_000,
         ) {
             let rows = if span == 0 { rows } else { rows.max(2) };
-            let piece = Piece { min: Timestamp(min), max: Timestamp(min + span), rows, line_bytes, metadata_bytes: 3 * rows };
+            let summary = Summary { min: Timestamp(min), max: Timestamp(min + span), rows, line_bytes, metadata_bytes: 3 * rows };
             let of = |buckets: &Buckets| {
                 let mut found = BTreeMap::<u32, Amount>::new();
-                of_piece(&piece, buckets, Weighing::LinesAndMetadata, &mut |bucket, amount| {
+                of_summary(&summary, buckets, Weighing::LinesAndMetadata, &mut |bucket, amount| {
                     assert!(amount.entries > 0);
                     let sum = found.entry(bucket).or_default();
                     sum.entries += amount.entries;
@@ -110,7 +110,7 @@ mod tests {
             let buckets = Buckets::every(Duration::from_nanos(step), Timestamp(start), Timestamp(start + len));
             let found = of(&buckets);
             let mut want = BTreeMap::<u32, u64>::new();
-            (0..rows).filter_map(|row| buckets.bucket_of(piece.time_of(row))).for_each(|bucket| *want.entry(bucket).or_default() += 1);
+            (0..rows).filter_map(|row| buckets.bucket_of(summary.time_of(row))).for_each(|bucket| *want.entry(bucket).or_default() += 1);
             prop_assert_eq!(found.iter().map(|(bucket, amount)| (*bucket, amount.entries)).collect::<BTreeMap<_, _>>(), want);
             // However the time is cut, the parts add up to the whole.
             let sum = |found: &BTreeMap<u32, Amount>| found.values().fold((0, 0), |sum, one| (sum.0 + one.entries, sum.1 + one.bytes));

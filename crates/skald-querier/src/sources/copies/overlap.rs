@@ -3,21 +3,23 @@
 //! Sources that do not overlap in time cannot share an entry. This module finds those that do, without reading, and [`compare`] looks at
 //! their rows.
 
+mod cache;
 mod compare;
-mod known;
 
-pub(crate) use known::KnownOverlaps;
+pub(crate) use cache::OverlapCache;
 
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
-use crate::sources::{Place, RunSource, Sources, StreamSources};
+use crate::sources::{RunLocation, RunSource, Sources, StreamSources};
+use cache::{Kept, WindowId};
 use compare::{Batch, Compared, ROW_BYTES};
 use futures::stream::{self, StreamExt};
-use known::{Kept, WindowId};
 use skald_model::Timestamp;
+use skald_store::OpenObject;
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
 
 /// Rows that are compared together. Bounds memory use for long overlaps.
 const BATCH_ROWS: u64 = 128 << 10;
@@ -27,23 +29,23 @@ const BATCH_BUDGET: u64 = 4 * ROW_BYTES * BATCH_ROWS;
 /// The number of a stream, and of a run in it.
 type RunNumber = (usize, usize);
 
-/// The rows of a run in a window of time.
+/// A member of a window: the rows of a run in its times.
 #[derive(Clone)]
-struct Piece {
+struct Member {
     run: RunNumber,
-    place: Place,
+    location: RunLocation,
     rows: u32,
     times: RangeInclusive<i64>,
 }
 
-/// Pieces of one stream that may share entries. Of equal entries, that of the first piece counts.
-type Window = Vec<Piece>;
+/// Runs of one stream that may share entries. Of equal entries, that of the first member counts.
+type Window = Vec<Member>;
 
 /// Runs that cannot be read, with their warnings.
 type Unreadable = BTreeMap<RunNumber, String>;
 
 /// Sets [`RunSource::keep`] of the runs that have duplicates. A run that cannot be read is left out, with a warning.
-pub(crate) async fn drop_duplicates(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
+pub(crate) async fn mask_duplicates(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
     in_batches_of(BATCH_ROWS * reader.work.budget().limit().min(BATCH_BUDGET) / BATCH_BUDGET, reader, sources).await
 }
 
@@ -51,8 +53,8 @@ async fn in_batches_of(batch_rows: u64, reader: &Reader, sources: Sources) -> Re
     let held = reader.work.budget().hold_nothing();
     let mut overlaps = Overlaps { sources, windows: Vec::new(), unreadable: Unreadable::new(), batch_rows, held };
     loop {
-        let (steps, known) = (StreamSources::steps(&overlaps.sources.streams), reader.overlaps.clone());
-        overlaps = reader.work.steps(steps, move || overlaps.find(&known).map(|()| overlaps)).await?;
+        let (steps, cache) = (overlaps.sources.steps, reader.overlaps.clone());
+        overlaps = reader.work.steps(steps, move || overlaps.find(&cache).map(|()| overlaps)).await?;
         let failed = overlaps.compare(reader).await?;
         if failed.is_empty() {
             return Ok(overlaps.finish());
@@ -74,15 +76,21 @@ struct Overlaps {
 }
 
 impl Overlaps {
-    /// Marks the duplicates that are `known`, and lists the other windows.
-    fn find(&mut self, known: &KnownOverlaps) -> Result<(), QueryError> {
+    /// Marks the duplicates that are in the `cache`, and lists the other windows.
+    fn find(&mut self, cache: &OverlapCache) -> Result<(), QueryError> {
         let Overlaps { sources: Sources { objects, streams, .. }, windows, unreadable, batch_rows, held } = self;
         windows.clear();
         held.resize(0)?;
-        for (number, StreamSources { runs, .. }) in streams.iter_mut().enumerate() {
+        let mut spans = Vec::new();
+        for (number, stream) in streams.iter_mut().enumerate() {
+            list_overlapping(stream, objects, &mut spans);
+            let runs = &mut stream.runs;
+            if runs.is_empty() {
+                continue;
+            }
             runs.sort_by_key(|run| (run.min, run.max, run.order));
             for window in windows_of(number, runs, *batch_rows, unreadable) {
-                if let Some(kept) = WindowId::of(&window, objects).and_then(|id| known.get(id)) {
+                if let Some(kept) = WindowId::of(&window, objects).and_then(|id| cache.get(id)) {
                     mark(runs, &window, &kept);
                 } else {
                     held.grow(size_of_val(&window[..]) as u64)?;
@@ -119,7 +127,7 @@ impl Overlaps {
     fn finish(self) -> Sources {
         let mut sources = self.sources;
         for ((stream, run), warning) in self.unreadable.into_iter().rev() {
-            sources.partial.extend(sources.streams[stream].runs.remove(run).place.object());
+            sources.partial.extend(sources.streams[stream].runs.remove(run).location.object());
             sources.stats.unreadable += 1;
             sources.warnings.push(warning);
         }
@@ -129,10 +137,31 @@ impl Overlaps {
     }
 }
 
+/// Lists the runs of the pieces that share a time with another source. `spans` is scratch space.
+fn list_overlapping(stream: &mut StreamSources, objects: &[Arc<OpenObject>], spans: &mut Vec<(Timestamp, Timestamp)>) {
+    if stream.pieces.is_empty() {
+        return;
+    }
+    spans.clear();
+    stream.spans().for_each(|(_, min, max)| spans.push((min, max)));
+    spans.sort_unstable();
+    // The first time of each source that overlaps another, ascending. Sources with equal first times overlap.
+    let (mut overlapping, mut latest) = (Vec::new(), None);
+    for (at, &(min, max)) in spans.iter().enumerate() {
+        if latest >= Some(min) || spans.get(at + 1).is_some_and(|(next, _)| *next <= max) {
+            overlapping.push(min);
+        }
+        latest = latest.max(Some(max));
+    }
+    if !overlapping.is_empty() {
+        stream.list_runs(objects, |piece| overlapping.binary_search(&piece.min).is_ok());
+    }
+}
+
 /// Masks the duplicates of one window in the `runs` of its stream.
 fn mark(runs: &mut [RunSource], window: &Window, kept: &Kept) {
-    for (piece, kept) in kept.iter() {
-        match &mut runs[window[*piece].run.1].keep {
+    for (member, kept) in kept.iter() {
+        match &mut runs[window[*member].run.1].keep {
             Some(keep) => keep.retain(|row| kept.binary_search(row).is_ok()),
             all => *all = Some(kept.clone()),
         }
@@ -142,7 +171,7 @@ fn mark(runs: &mut [RunSource], window: &Window, kept: &Kept) {
 fn batches(windows: &[Window], batch_rows: u64) -> Vec<Range<usize>> {
     let (mut batches, mut start, mut rows) = (Vec::new(), 0, 0);
     for (window, end) in windows.iter().zip(1..) {
-        rows += window.iter().map(|piece| u64::from(piece.rows)).sum::<u64>();
+        rows += window.iter().map(|member| u64::from(member.rows)).sum::<u64>();
         if rows >= batch_rows || end == windows.len() {
             batches.push(start..end);
             (start, rows) = (end, 0);
@@ -156,17 +185,17 @@ fn windows_of(stream: usize, runs: &[RunSource], window_rows: u64, unreadable: &
     let of_cluster = move |cluster: Range<usize>| {
         let shared = shared_times(&runs[cluster.clone()]);
         windows(&runs[cluster.clone()], window_rows).into_iter().map(move |(from, to)| {
-            let piece = |(run, shared): (usize, &Option<(Timestamp, Timestamp)>)| {
+            let member = |(run, shared): (usize, &Option<(Timestamp, Timestamp)>)| {
                 let times = shared.map(|(min, max)| min.max(from).0..=max.min(to).0).filter(|times| !times.is_empty())?;
-                Some(Piece { run: (stream, run), place: runs[run].place.clone(), rows: runs[run].rows, times })
+                Some(Member { run: (stream, run), location: runs[run].location.clone(), rows: runs[run].rows, times })
             };
             let readable = cluster.clone().zip(&shared).filter(|(run, _)| !unreadable.contains_key(&(stream, *run)));
-            let mut window: Window = readable.filter_map(piece).collect();
-            window.sort_by_key(|piece| runs[piece.run.1].order);
+            let mut window: Window = readable.filter_map(member).collect();
+            window.sort_by_key(|member| runs[member.run.1].order);
             window
         })
     };
-    clusters(runs).into_iter().flat_map(of_cluster).filter(|window| may_repeat(window.iter().map(|piece| &piece.place))).collect()
+    clusters(runs).into_iter().flat_map(of_cluster).filter(|window| may_repeat(window.iter().map(|member| &member.location))).collect()
 }
 
 /// Groups of runs (sorted by first time) that may share entries: those that overlap in time, or a chunk of memory by itself.
@@ -178,7 +207,7 @@ fn clusters(runs: &[RunSource]) -> Vec<Range<usize>> {
             end_time = end_time.max(runs[i].max);
             continue;
         }
-        if start < i && may_repeat(runs[start..i].iter().map(|run| &run.place)) {
+        if start < i && may_repeat(runs[start..i].iter().map(|run| &run.location)) {
             found.push(start..i);
         }
         if i < runs.len() {
@@ -190,14 +219,14 @@ fn clusters(runs: &[RunSource]) -> Vec<Range<usize>> {
 
 /// The object that a run is in, if it is in one. An object holds no entry twice.
 fn object(run: &RunSource) -> Option<usize> {
-    run.place.object()
+    run.location.object()
 }
 
 /// Whether overlapping runs can contain duplicates. They cannot if they are all in one object, or are a single chunk with strictly
 /// increasing timestamps.
-fn may_repeat<'a>(mut places: impl Iterator<Item = &'a Place>) -> bool {
+fn may_repeat<'a>(mut places: impl Iterator<Item = &'a RunLocation>) -> bool {
     match places.next() {
-        Some(Place::Memory(rows)) => rows.may_repeat() || places.next().is_some(),
+        Some(RunLocation::Memory(rows)) => rows.may_repeat() || places.next().is_some(),
         Some(first) => places.any(|place| place.object() != first.object()),
         None => false,
     }
@@ -212,7 +241,7 @@ fn shared_times(runs: &[RunSource]) -> Vec<Option<(Timestamp, Timestamp)>> {
     let latest: Vec<Timestamp> = latest.collect();
     let of = |i: usize| {
         let run = &runs[i];
-        if let Place::Memory(rows) = &run.place
+        if let RunLocation::Memory(rows) = &run.location
             && rows.may_repeat()
         {
             return Some((run.min, run.max));

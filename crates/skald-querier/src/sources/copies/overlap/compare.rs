@@ -1,9 +1,9 @@
 //! Compares overlapping rows: by timestamp first, and those with equal timestamps by a 128-bit hash of line and pushed metadata.
 
-use super::known::Kept;
-use super::{Piece, RunNumber, Window};
+use super::cache::Kept;
+use super::{Member, RunNumber, Window};
 use crate::request::error::QueryError;
-use crate::sources::Place;
+use crate::sources::RunLocation;
 use crate::sources::fetch::{BlockColumns, BlockRef, Fetch, FramesOf, extents_needed};
 use crate::sources::reader::Reader;
 use crate::sources::tables::missing;
@@ -27,7 +27,7 @@ const READ_BUDGET: u64 = 16 << 20;
 
 /// Windows that are compared together, so that each of their blocks is decoded once.
 pub(super) struct Batch {
-    pieces: Vec<Piece>,
+    members: Vec<Member>,
     windows: Vec<Range<usize>>,
 }
 
@@ -43,7 +43,7 @@ type Unreadable = Vec<(RunNumber, String)>;
 #[derive(Clone, Copy)]
 struct Candidate {
     at: i64,
-    piece: u32,
+    member: u32,
     row: u32,
 }
 
@@ -51,7 +51,7 @@ struct Candidate {
 struct Ties {
     /// By window, sorted by time and then precedence.
     candidates: Vec<Vec<Candidate>>,
-    /// By piece, from its first such row to its last.
+    /// By member, from its first such row to its last.
     rows: Vec<Range<usize>>,
 }
 
@@ -61,11 +61,11 @@ type Extract<T> = fn(&BlockColumns, Range<usize>) -> Vec<T>;
 impl Batch {
     pub(super) fn of(windows: &[Window]) -> Arc<Self> {
         let ranges = windows.iter().scan(0, |end, window| Some(std::mem::replace(end, *end + window.len())..*end));
-        Arc::new(Batch { pieces: windows.concat(), windows: ranges.collect() })
+        Arc::new(Batch { members: windows.concat(), windows: ranges.collect() })
     }
 
     pub(super) async fn compare(self: Arc<Self>, reader: &Reader, objects: &[Arc<OpenObject>]) -> Result<Compared, QueryError> {
-        let all: Vec<Range<usize>> = self.pieces.iter().map(|piece| 0..piece.rows as usize).collect();
+        let all: Vec<Range<usize>> = self.members.iter().map(|member| 0..member.rows as usize).collect();
         let rows: usize = all.iter().map(Range::len).sum();
         let _held = reader.work.budget().hold(ROW_BYTES * rows as u64)?;
         let needs = RequiredColumns { lines: LineNeed::None, columns: Columns::Names([].into()) };
@@ -82,7 +82,7 @@ impl Batch {
         }
     }
 
-    /// For each piece in a block, the values of its `rows`.
+    /// For each member in a block, the values of its `rows`.
     async fn read<T: Clone + Send + 'static>(
         &self,
         reader: &Reader,
@@ -92,71 +92,71 @@ impl Batch {
         extract: Extract<T>,
     ) -> Result<Result<Vec<Vec<T>>, Unreadable>, QueryError> {
         let mut blocks = BTreeMap::<(usize, u32), (Vec<usize>, Vec<Range<usize>>)>::new();
-        for (number, (piece, rows)) in self.pieces.iter().zip(rows).enumerate().filter(|(_, (_, rows))| !rows.is_empty()) {
-            if let Place::Block { object, at } = &piece.place {
+        for (number, (member, rows)) in self.members.iter().zip(rows).enumerate().filter(|(_, (_, rows))| !rows.is_empty()) {
+            if let RunLocation::Block { object, at } = &member.location {
                 let first = objects[*object].footer.run(*at).first_row as usize;
                 blocks.entry((*object, at.block)).or_default().extend([(number, first + rows.start..first + rows.end)]);
             }
         }
         let at_once = (reader.work.budget().limit() / READ_BUDGET).clamp(1, READS_AT_ONCE) as usize;
-        let reads = stream::iter(blocks).map(|((object, number), (pieces, rows))| {
+        let reads = stream::iter(blocks).map(|((object, number), (members, rows))| {
             let read = read_block(reader, BlockRef { open: objects[object].clone(), number }, rows, needs.clone(), extract);
-            async move { (pieces, read.await) }
+            async move { (members, read.await) }
         });
         let (mut reads, mut values, mut unreadable) = (reads.buffer_unordered(at_once), vec![Vec::new(); rows.len()], Vec::new());
-        while let Some((pieces, read)) = reads.next().await {
+        while let Some((members, read)) = reads.next().await {
             match read? {
-                Ok(read) => pieces.into_iter().zip(read).for_each(|(piece, read)| values[piece] = read),
-                Err(error) => unreadable.extend(pieces.into_iter().map(|piece| (self.pieces[piece].run, missing(&error)))),
+                Ok(read) => members.into_iter().zip(read).for_each(|(member, read)| values[member] = read),
+                Err(error) => unreadable.extend(members.into_iter().map(|member| (self.members[member].run, missing(&error)))),
             }
         }
         Ok(if unreadable.is_empty() { Ok(values) } else { Err(unreadable) })
     }
 
-    /// `stored` has the timestamps of the pieces in blocks.
+    /// `stored` has the timestamps of the members in blocks.
     fn ties(&self, stored: &[Vec<i64>]) -> Ties {
         let of_window = |window: &Range<usize>| {
             let mut all = Vec::new();
             for number in window.clone() {
-                let piece = &self.pieces[number];
-                let times = if let Place::Memory(rows) = &piece.place { rows.timestamps() } else { &stored[number] };
-                let shared = times.iter().zip(0..).filter(|(at, _)| piece.times.contains(at));
-                all.extend(shared.map(|(at, row)| Candidate { at: *at, piece: number as u32, row }));
+                let member = &self.members[number];
+                let times = if let RunLocation::Memory(rows) = &member.location { rows.timestamps() } else { &stored[number] };
+                let shared = times.iter().zip(0..).filter(|(at, _)| member.times.contains(at));
+                all.extend(shared.map(|(at, row)| Candidate { at: *at, member: number as u32, row }));
             }
-            // Stable: it keeps the precedence, and merges the sorted pieces.
+            // Stable: it keeps the precedence, and merges the sorted members.
             all.sort_by_key(|candidate| candidate.at);
-            let places = |group: &&[Candidate]| super::may_repeat(group.iter().map(|one| &self.pieces[one.piece as usize].place));
+            let places = |group: &&[Candidate]| super::may_repeat(group.iter().map(|one| &self.members[one.member as usize].location));
             all.chunk_by(|one, two| one.at == two.at).filter(|group| group.len() > 1).filter(places).flatten().copied().collect()
         };
-        let mut ties = Ties { candidates: self.windows.iter().map(of_window).collect(), rows: vec![0..0; self.pieces.len()] };
+        let mut ties = Ties { candidates: self.windows.iter().map(of_window).collect(), rows: vec![0..0; self.members.len()] };
         for candidate in ties.candidates.iter().flatten() {
-            let (rows, row) = (&mut ties.rows[candidate.piece as usize], candidate.row as usize);
+            let (rows, row) = (&mut ties.rows[candidate.member as usize], candidate.row as usize);
             *rows = if rows.end == 0 { row..row + 1 } else { rows.start.min(row)..rows.end.max(row + 1) };
         }
         ties
     }
 
-    /// `known` has the hashes of the tied rows of the pieces in blocks.
+    /// `known` has the hashes of the tied rows of the members in blocks.
     fn kept(&self, Ties { mut candidates, rows }: Ties, mut known: Vec<Vec<u128>>) -> Compared {
-        for ((piece, rows), known) in self.pieces.iter().zip(&rows).zip(&mut known) {
-            if let Place::Memory(chunk) = &piece.place {
+        for ((member, rows), known) in self.members.iter().zip(&rows).zip(&mut known) {
+            if let RunLocation::Memory(chunk) = &member.location {
                 *known = hashes(rows.clone().map(|row| chunk.line(row)), chunk.columns(), rows.clone());
             }
         }
-        let hash = |one: &Candidate| known[one.piece as usize][one.row as usize - rows[one.piece as usize].start];
-        let mut repeats = vec![Vec::new(); self.pieces.len()];
+        let hash = |one: &Candidate| known[one.member as usize][one.row as usize - rows[one.member as usize].start];
+        let mut repeats = vec![Vec::new(); self.members.len()];
         for group in candidates.iter_mut().flat_map(|window| window.chunk_by_mut(|one, two| one.at == two.at)) {
             group.sort_by_key(hash);
             for later in group.chunk_by(|one, two| hash(one) == hash(two)).flat_map(|equal| &equal[1..]) {
-                let of_piece = &mut repeats[later.piece as usize];
-                of_piece.resize(self.pieces[later.piece as usize].rows as usize, false);
-                of_piece[later.row as usize] = true;
+                let of_member = &mut repeats[later.member as usize];
+                of_member.resize(self.members[later.member as usize].rows as usize, false);
+                of_member[later.row as usize] = true;
             }
         }
         let of_window = |window: &Range<usize>| {
             let with_repeats = repeats[window.clone()].iter().enumerate().filter(|(_, repeats)| !repeats.is_empty());
             let others = |repeats: &[bool]| (0..).zip(repeats).filter(|(_, is_repeat)| !**is_repeat).map(|(row, _)| row).collect();
-            with_repeats.map(|(piece, repeats)| (piece, others(repeats))).collect()
+            with_repeats.map(|(member, repeats)| (member, others(repeats))).collect()
         };
         Compared::Kept(self.windows.iter().map(of_window).collect())
     }

@@ -1,7 +1,7 @@
 //! Remembers the duplicates among stored rows. Objects never change, so each overlap is read and compared once.
 
 use super::Window;
-use crate::sources::Place;
+use crate::sources::RunLocation;
 use prometheus_client::metrics::gauge::Gauge;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -14,25 +14,25 @@ const ENTRY_BYTES: u64 = 96;
 /// Estimated number of entries.
 const ITEMS: usize = 4096;
 
-/// The pieces of a window that have duplicates, each with the other rows of its run.
+/// The members of a window that have duplicates, each with the other rows of its run.
 pub(super) type Kept = Arc<[(usize, Vec<u32>)]>;
 
-pub(crate) struct KnownOverlaps {
+pub(crate) struct OverlapCache {
     windows: Cache<WindowId, Kept, Weight>,
     shown: Gauge,
 }
 
-/// A hash of a window's pieces, in order of precedence.
+/// A hash of a window's members, in order of precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct WindowId(u128);
 
 impl WindowId {
-    /// `None` if a piece is in memory.
+    /// `None` if a member is in memory.
     pub(super) fn of(window: &Window, objects: &[Arc<OpenObject>]) -> Option<Self> {
         let mut bytes = Vec::with_capacity(32 * window.len());
-        for piece in window {
-            let Place::Block { object, at } = &piece.place else { return None };
-            let (run, times) = (u64::from(at.block) << 32 | u64::from(at.run), &piece.times);
+        for member in window {
+            let RunLocation::Block { object, at } = &member.location else { return None };
+            let (run, times) = (u64::from(at.block) << 32 | u64::from(at.run), &member.times);
             let numbers = [objects[*object].object.id(), run, *times.start() as u64, *times.end() as u64];
             bytes.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
         }
@@ -49,10 +49,10 @@ impl Weighter<WindowId, Kept> for Weight {
     }
 }
 
-impl KnownOverlaps {
+impl OverlapCache {
     /// Holds up to `bytes`, and reports its size in `shown`.
     pub(crate) fn new(bytes: u64, shown: Gauge) -> Self {
-        KnownOverlaps { windows: Cache::with_weighter(ITEMS, bytes, Weight), shown }
+        OverlapCache { windows: Cache::with_weighter(ITEMS, bytes, Weight), shown }
     }
 
     pub(super) fn get(&self, window: WindowId) -> Option<Kept> {

@@ -1,12 +1,12 @@
 //! Row summaries: only count, size and time span.
 
-use skald_block::Run;
+use skald_block::{Run, StreamTotals};
 use skald_index::Reference;
 use skald_model::Timestamp;
 
 /// A summary of one stream's contiguous rows in a block or object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Piece {
+pub(crate) struct Summary {
     /// Time of the first row.
     pub(crate) min: Timestamp,
     /// Time of the last row.
@@ -18,9 +18,9 @@ pub(crate) struct Piece {
     pub(crate) metadata_bytes: u64,
 }
 
-impl Piece {
+impl Summary {
     pub(crate) fn of_run(run: &Run) -> Self {
-        Piece {
+        Summary {
             min: run.min_time,
             max: run.max_time,
             rows: u64::from(run.rows),
@@ -29,13 +29,18 @@ impl Piece {
         }
     }
 
+    pub(crate) fn of_totals(totals: &StreamTotals) -> Self {
+        let StreamTotals { min_time, max_time, rows, line_bytes, metadata_volume, .. } = *totals;
+        Summary { min: min_time, max: max_time, rows, line_bytes, metadata_bytes: metadata_volume }
+    }
+
     pub(crate) fn of_reference(reference: &Reference) -> Self {
         let Reference { min_time, max_time, rows, line_bytes, metadata_bytes, .. } = *reference;
-        Piece { min: min_time, max: max_time, rows, line_bytes, metadata_bytes }
+        Summary { min: min_time, max: max_time, rows, line_bytes, metadata_bytes }
     }
 
     /// Estimates the number of rows before `at`, assuming even spacing. The first and last rows are exactly at `min` and `max`, so a
-    /// two-row piece splits exactly.
+    /// two-row summary splits exactly.
     pub(crate) fn rows_before(&self, at: Timestamp) -> u64 {
         if at <= self.min {
             return 0;
@@ -47,7 +52,7 @@ impl Piece {
         (into * u128::from(self.rows - 1)).div_ceil(span) as u64
     }
 
-    /// A row's time under the same assumption as [`Piece::rows_before`], rounded down.
+    /// A row's time under the same assumption as [`Summary::rows_before`], rounded down.
     pub(crate) fn time_of(&self, row: u64) -> Timestamp {
         let (span, last) = (distance(self.min, self.max), u128::from(self.rows - 1));
         if last == 0 {
@@ -72,23 +77,23 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn piece(min: i64, max: i64, rows: u64) -> Piece {
-        Piece { min: Timestamp(min), max: Timestamp(max), rows, line_bytes: 10 * rows, metadata_bytes: 0 }
+    fn summary(min: i64, max: i64, rows: u64) -> Summary {
+        Summary { min: Timestamp(min), max: Timestamp(max), rows, line_bytes: 10 * rows, metadata_bytes: 0 }
     }
 
     #[track_caller]
-    fn check(piece: Piece, times: &[i64]) {
-        let found: Vec<i64> = (0..piece.rows).map(|row| piece.time_of(row).0).collect();
+    fn check(summary: Summary, times: &[i64]) {
+        let found: Vec<i64> = (0..summary.rows).map(|row| summary.time_of(row).0).collect();
         assert_eq!(found, times);
     }
 
     #[test]
     fn rows_lie_evenly_between_the_first_and_the_last() {
-        check(piece(5, 5, 1), &[5]);
-        check(piece(5, 9, 2), &[5, 9]);
-        check(piece(0, 10, 4), &[0, 3, 6, 10]);
-        check(piece(7, 7, 3), &[7, 7, 7]);
-        check(piece(i64::MIN, i64::MAX, 3), &[i64::MIN, -1, i64::MAX]);
+        check(summary(5, 5, 1), &[5]);
+        check(summary(5, 9, 2), &[5, 9]);
+        check(summary(0, 10, 4), &[0, 3, 6, 10]);
+        check(summary(7, 7, 3), &[7, 7, 7]);
+        check(summary(i64::MIN, i64::MAX, 3), &[i64::MIN, -1, i64::MAX]);
     }
 
     proptest! {
@@ -96,18 +101,18 @@ mod tests {
 
         #[test]
         fn as_many_rows_lie_before_an_instant_as_have_earlier_times(min in -50i64..50, span in 0i64..100, rows in 1u64..40, at in -60i64..160) {
-            let piece = piece(min, min + span, if span == 0 { rows } else { rows.max(2) });
-            let earlier = (0..piece.rows).filter(|row| piece.time_of(*row) < Timestamp(at)).count() as u64;
-            prop_assert_eq!(piece.rows_before(Timestamp(at)), earlier);
+            let summary = summary(min, min + span, if span == 0 { rows } else { rows.max(2) });
+            let earlier = (0..summary.rows).filter(|row| summary.time_of(*row) < Timestamp(at)).count() as u64;
+            prop_assert_eq!(summary.rows_before(Timestamp(at)), earlier);
         }
 
         #[test]
         fn shares_add_up(bytes in any::<u64>(), rows in 1u64..1000, cuts in proptest::collection::btree_set(0u64..1000, 0..10)) {
-            let piece = piece(0, 1000, rows);
+            let summary = summary(0, 1000, rows);
             let mut cuts: Vec<u64> = cuts.into_iter().filter(|cut| *cut < rows).collect();
             cuts.insert(0, 0);
             cuts.push(rows);
-            let parts = cuts.windows(2).map(|cut| piece.share(bytes, cut[1]) - piece.share(bytes, cut[0]));
+            let parts = cuts.windows(2).map(|cut| summary.share(bytes, cut[1]) - summary.share(bytes, cut[0]));
             prop_assert_eq!(parts.sum::<u64>(), bytes);
         }
     }

@@ -1,12 +1,13 @@
 //! When several ingesters have flushed the same rows, keeps one replica and skips the others without reading them.
 //!
 //! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. This covers the objects
-//! that the ingesters' own tallies do not. What is left is compared row by row ([`super::overlap`]).
+//! that the ingesters' own tallies do not. Any objects of an ingester may be missing from a sum, such as those that the filters rule out:
+//! equal sums still mean equal rows. What is left is compared row by row ([`super::overlap`]).
 
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
-use crate::sources::{Place, RunSource, Sources, StreamSources};
+use crate::sources::{RunLocation, RunSource, Sources, StreamSources};
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use rustc_hash::FxHashMap;
@@ -31,12 +32,12 @@ enum Digests {
 }
 
 /// Drops runs whose rows another ingester has in full.
-pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
+pub(crate) async fn drop_replicas(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
     let disks: Vec<DiskId> = sources.objects.iter().map(|open| open.footer.info.disk).collect();
     if disks.windows(2).all(|pair| pair[0] == pair[1]) {
         return Ok(sources);
     }
-    let steps = StreamSources::steps(&sources.streams);
+    let steps = sources.steps;
     let of_objects = disks.clone();
     let look = move || {
         let shared = shared(&sources.streams, &of_objects);
@@ -48,11 +49,12 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
         let _held = held;
         let (mut sums, mut dropped) = (Sums::default(), vec![0; disks.len()]);
         for stream in &mut sources.streams {
+            stream.list_runs(&sources.objects, |piece| !matches!(digests[piece.object], Digests::Alone));
             if !sum_up(&stream.runs, &sources.objects, &disks, &digests, &mut sums) {
                 continue;
             }
             let is_copy = |run: &RunSource| {
-                let known = run.place.object().filter(|object| matches!(digests[*object], Digests::Known(_)));
+                let known = run.location.object().filter(|object| matches!(digests[*object], Digests::Known(_)));
                 known.is_some_and(|object| (hour(run.min)..=hour(run.max)).all(|hour| is_repeated(&sums, hour, disks[object])))
             };
             drop_runs(&mut stream.runs, &mut dropped, is_copy);
@@ -67,7 +69,7 @@ pub(crate) async fn leave_out(reader: &Reader, sources: Sources) -> Result<Sourc
 /// Removes copies, and counts their rows by object.
 fn drop_runs(runs: &mut Vec<RunSource>, dropped: &mut [u64], is_copy: impl Fn(&RunSource) -> bool) {
     runs.retain(|run| {
-        let Some(object) = run.place.object().filter(|_| is_copy(run)) else { return true };
+        let Some(object) = run.location.object().filter(|_| is_copy(run)) else { return true };
         dropped[object] += u64::from(run.rows);
         false
     });
@@ -80,9 +82,9 @@ fn shared(streams: &[StreamSources], disks: &[DiskId]) -> BTreeSet<usize> {
         if shared.len() == disks.len() {
             break;
         }
-        for run in &stream.runs {
-            let Some(object) = run.place.object() else { continue };
-            for hour in hour(run.min)..=hour(run.max) {
+        for (object, min, max) in stream.spans() {
+            let Some(object) = object else { continue };
+            for hour in hour(min)..=hour(max) {
                 let objects = by_hour.entry(hour).or_default();
                 if objects.last() != Some(&object) {
                     objects.push(object);
@@ -124,8 +126,8 @@ type Sums = FxHashMap<i64, Vec<(DiskId, RowDigest)>>;
 /// Sets `sums` for a stream whose runs are grouped by object. Returns false if the digests of an object are unknown.
 fn sum_up(runs: &[RunSource], objects: &[Arc<OpenObject>], disks: &[DiskId], digests: &[Digests], sums: &mut Sums) -> bool {
     sums.clear();
-    for runs in runs.chunk_by(|one, two| one.place.object() == two.place.object()) {
-        let Place::Block { object, at } = &runs[0].place else { continue };
+    for runs in runs.chunk_by(|one, two| one.location.object() == two.location.object()) {
+        let RunLocation::Block { object, at } = &runs[0].location else { continue };
         let known = match &digests[*object] {
             Digests::Alone => continue,
             Digests::Unknown => return false,

@@ -6,7 +6,6 @@ use skald_block::RunRef;
 use skald_config::{ByteSize, Config};
 use skald_model::RowsBuilder;
 use skald_testkit::labels;
-use std::sync::Arc;
 use std::time::Duration;
 
 fn chunk(order: u64, entries: &[(i64, &str)]) -> RunSource {
@@ -14,7 +13,7 @@ fn chunk(order: u64, entries: &[(i64, &str)]) -> RunSource {
     entries.iter().for_each(|(at, line)| builder.push(Timestamp(*at), line.as_bytes()));
     let rows = Arc::new(builder.finish());
     let (min, max) = rows.time_span().expect("not empty");
-    RunSource { min, max, rows: rows.len() as u32, line_bytes: 0, order: (order, 0), place: Place::Memory(rows), keep: None }
+    RunSource { min, max, rows: rows.len() as u32, line_bytes: 0, order: (order, 0), location: RunLocation::Memory(rows), keep: None }
 }
 
 /// The rows kept from each chunk, with chunks sorted by start time.
@@ -25,7 +24,8 @@ fn kept(runs: Vec<RunSource>) -> Vec<Vec<u32>> {
 fn kept_in_batches(runs: Vec<RunSource>, batch_rows: u64) -> Vec<Vec<u32>> {
     let world = World::new(Default::default(), Default::default());
     let reader = world.querier.reader(&world.querier.caller(vec![tenant("t")], Default::default()));
-    let sources = Sources { streams: vec![StreamSources { labels: labels(&[("app", "a")]), runs }], ..Sources::default() };
+    let sources =
+        Sources { streams: vec![StreamSources { labels: labels(&[("app", "a")]), pieces: Vec::new(), runs }], ..Sources::default() };
     let sources = block_on(in_batches_of(batch_rows, &reader, sources));
     assert!(reader.work.budget().hold(reader.work.budget().limit()).is_ok(), "all memory was given back");
     sources.expect("memory is readable").streams[0]
@@ -57,8 +57,8 @@ fn sources_apart_in_time_and_chunks_without_equal_times_are_not_looked_at() {
 
 fn block(object: usize, min: i64, max: i64) -> RunSource {
     let (min, max) = (Timestamp(min), Timestamp(max));
-    let place = Place::Block { object, at: RunRef { block: 0, run: 0 } };
-    RunSource { min, max, rows: 2, line_bytes: 10, order: (object as u64, 0), place, keep: None }
+    let location = RunLocation::Block { object, at: RunRef { block: 0, run: 0 } };
+    RunSource { min, max, rows: 2, line_bytes: 10, order: (object as u64, 0), location, keep: None }
 }
 
 #[test]

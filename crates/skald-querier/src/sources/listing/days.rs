@@ -3,11 +3,12 @@
 //! An object holds rows of one day, and copies of an entry have the same time, so days are independent. Chunks in memory may cross
 //! midnight: the days from their first row to their last stay together.
 
-use super::Sources;
+use super::gather::{SourceList, TenantSearch};
+use super::{cutoff, profile};
 use crate::request::budget::MemoryReservation;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
-use crate::sources::gather::{self, Asked, Builder};
+use crate::sources::Sources;
 use crate::sources::memory;
 use crate::sources::reader::Reader;
 use crate::sources::tenants::View;
@@ -16,7 +17,6 @@ use skald_logql::plan::Direction;
 use skald_model::{Day, TimeRange, Timestamp};
 use skald_rpc::Ingester;
 use skald_store::Table;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
@@ -27,13 +27,15 @@ const GROWTH: usize = 4;
 const BUDGET_SHARE: u64 = 8;
 
 /// The days that a query has not listed yet.
-#[derive(Default)]
 pub(crate) struct Days {
-    tenants: Vec<Arc<Asked>>,
+    tenants: Vec<Arc<TenantSearch>>,
+    /// The query's range, without the near ends that were listed.
+    range: TimeRange,
+    direction: Direction,
     /// In query direction.
     left: VecDeque<Stretch>,
-    /// The runs in memory, until their days come.
-    memory: Option<Builder>,
+    /// The chunks in memory, until their days come.
+    memory: Option<SourceList>,
     /// What the ingesters lack. The first batch reports it.
     missing: Vec<String>,
     listed: Listed,
@@ -69,6 +71,11 @@ struct Listed {
 }
 
 impl Days {
+    pub(crate) fn none(range: TimeRange) -> Self {
+        let (direction, left, listed) = (Direction::Forward, VecDeque::new(), Listed::default());
+        Days { tenants: Vec::new(), range, direction, left, memory: None, missing: Vec::new(), listed }
+    }
+
     /// Queries memory first and then the catalogue. Rows flushed in between are in the first result, so their objects will be skipped.
     pub(crate) async fn find(
         ingester: &dyn Ingester,
@@ -77,20 +84,24 @@ impl Days {
         wanted: Arc<dyn Wanted>,
         range: TimeRange,
     ) -> Result<Self, QueryError> {
-        let (mut days, mut rows, mut by_day) = (Days::default(), Vec::new(), BTreeMap::<Day, Vec<_>>::new());
+        let (mut days, mut memory) = (Days::none(range), SourceList::new(reader.work.budget()));
+        let mut by_day = BTreeMap::<Day, Vec<_>>::new();
         for view in View::of_all(caller, std::slice::from_ref(wanted.selector()))? {
-            let mut in_memory = memory::select(ingester, reader, &view, range, memory::Part::RowsFor(wanted.pipeline())).await?;
-            let _store = reader.work.reads_store();
+            let mut in_memory = memory::select(ingester, reader, &view, range, memory::Contents::RowsFor(wanted.pipeline())).await?;
+            let (number, store) = (days.tenants.len(), reader.work.reads_store());
             for table in reader.catalog.tables_beside(view.tenant(), range, &in_memory.told).await {
-                by_day.entry(table.id.day).or_default().push((days.tenants.len(), table));
+                by_day.entry(table.id.day).or_default().push((number, table));
             }
+            drop(store);
             days.missing.append(&mut in_memory.missing);
-            let in_rows = std::mem::take(&mut in_memory.rows);
-            let asked = Arc::new(Asked { matcher: Arc::new(MatchingWanted { view, wanted: wanted.clone() }), in_memory });
-            rows.push((asked.clone(), in_rows));
-            days.tenants.push(asked);
+            let (steps, rows) = (in_memory.steps(), std::mem::take(&mut in_memory.rows));
+            let tenant = Arc::new(TenantSearch { number, matcher: Arc::new(MatchingWanted { view, wanted: wanted.clone() }), in_memory });
+            days.tenants.push(tenant.clone());
+            memory = reader.work.steps(steps, move || memory.add_memory(&tenant, rows, range).map(|()| memory)).await?;
         }
-        let (memory, span) = gather::begin(reader, rows, range).await?;
+        reader.work.profiler().inspect(|profiler| profiler.found(profile::of_memory(&memory.sources)));
+        let spans = memory.sources.streams.iter().flat_map(|stream| &stream.runs).map(|run| (run.min, run.max));
+        let span = spans.reduce(|one, two| (one.0.min(two.0), one.1.max(two.1)));
         let mut recent = span.map(|(min, max)| Stretch::of_memory(Day::of(min), Day::of(max)));
         for (day, tables) in by_day {
             match &mut recent {
@@ -110,13 +121,18 @@ impl Days {
         if direction == Direction::Backward {
             self.left.make_contiguous().reverse();
         }
-        self
+        Days { direction, ..self }
     }
 
-    /// The first and last instant of the days that are left.
+    pub(crate) fn range(&self) -> TimeRange {
+        self.range
+    }
+
+    /// The first and last instant that is left.
     pub(crate) fn span(&self) -> Option<(Timestamp, Timestamp)> {
         let (one, other) = (self.left.front()?, self.left.back()?);
-        Some((one.first.min(other.first).start(), Timestamp(one.last.max(other.last).range().end.0 - 1)))
+        let end = one.last.max(other.last).range().end.min(self.range.end);
+        Some((one.first.min(other.first).start().max(self.range.start), Timestamp(end.0.saturating_sub(1))))
     }
 
     /// Removes the days for which `is_known` holds.
@@ -125,7 +141,7 @@ impl Days {
     }
 
     /// Lists the next few days. The sources are empty if none are left.
-    pub(crate) async fn next(&mut self, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
+    pub(crate) async fn next(&mut self, reader: &Reader) -> Result<Sources, QueryError> {
         let (room, Listed { stretches, stored_bytes, held_bytes }) = (reader.work.budget().limit() / BUDGET_SHARE, self.listed);
         let mut stored = 0;
         let fits = |stretch: &&Stretch| {
@@ -133,19 +149,18 @@ impl Days {
             stored_bytes > 0 && scaled(held_bytes, stored, stored_bytes) <= room
         };
         let count = self.left.iter().take(GROWTH * stretches).take_while(fits).count();
-        self.list(count.max(1), reader, range).await
+        self.list(count.max(1), reader).await
     }
 
     /// Lists all days that are left.
-    pub(crate) async fn all(&mut self, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
-        self.list(usize::MAX, reader, range).await
+    pub(crate) async fn all(&mut self, reader: &Reader) -> Result<Sources, QueryError> {
+        self.list(usize::MAX, reader).await
     }
 
-    async fn list(&mut self, count: usize, reader: &Reader, range: TimeRange) -> Result<Sources, QueryError> {
-        let batch: Vec<Stretch> = self.left.drain(..count.min(self.left.len())).collect();
+    async fn list(&mut self, count: usize, reader: &Reader) -> Result<Sources, QueryError> {
+        let (batch, range): (Vec<Stretch>, _) = (self.left.drain(..count.min(self.left.len())).collect(), self.range);
         let memory = self.memory.take_if(|_| batch.iter().any(|stretch| stretch.has_memory));
         let mut sources = self.gather(reader, &batch, memory, range).await?;
-        self.missing.clear();
         sources.whole_days = batch.iter().filter_map(|stretch| stretch.stored).filter(|day| day.is_inside(range)).collect();
         self.listed.stretches += batch.len();
         self.listed.stored_bytes += batch.iter().map(Stretch::stored_bytes).sum::<u64>();
@@ -153,32 +168,32 @@ impl Days {
         Ok(sources)
     }
 
-    /// The near end of `range` that only the first `objects` of the next days reach. `None` unless that leaves out as many again.
-    pub(crate) fn near_end(&self, objects: usize, range: TimeRange, direction: Direction) -> Option<TimeRange> {
-        let known = self.left.front()?.tables.iter().flat_map(|(_, table)| &table.objects).filter_map(|object| object.rows());
-        let mut known: Vec<_> = known.filter(|rows| range.overlaps(rows.min_time, rows.max_time)).collect();
-        (known.len() >= 2 * objects).then(|| match direction {
-            Direction::Forward => TimeRange { end: known.select_nth_unstable_by_key(objects, |rows| rows.min_time).1.min_time, ..range },
-            Direction::Backward => {
-                let (_, next, _) = known.select_nth_unstable_by_key(objects, |rows| Reverse(rows.max_time));
-                TimeRange { start: Timestamp(next.max_time.0.saturating_add(1)), ..range }
-            }
-        })
+    /// Lists the near end of the next day, which only about so many `objects` reach, and returns it too. Chunks in memory come regardless
+    /// of their times. `None` unless that leaves out as many objects again.
+    pub(crate) async fn near_end(&mut self, reader: &Reader, objects: usize) -> Result<Option<(Sources, TimeRange)>, QueryError> {
+        let Some(next) = self.left.front().cloned() else { return Ok(None) };
+        let Some((near, rest)) = next.split(objects, self.range, self.direction) else { return Ok(None) };
+        let memory = self.memory.as_ref().filter(|_| next.has_memory).map(|memory| memory.copy(reader.work.budget())).transpose()?;
+        self.range = rest;
+        Ok(Some((self.gather(reader, &[next], memory, near).await?, near)))
     }
 
-    /// Lists a [near end](Days::near_end), and leaves its days to be listed again.
-    pub(crate) async fn peek(&self, reader: &Reader, near_end: TimeRange) -> Result<Sources, QueryError> {
-        let batch: Vec<Stretch> = self.left.front().cloned().into_iter().collect();
-        let memory = self.memory.as_ref().filter(|_| batch.iter().any(|stretch| stretch.has_memory));
-        self.gather(reader, &batch, memory.map(|memory| memory.part(near_end, reader.work.budget())).transpose()?, near_end).await
-    }
-
-    async fn gather(&self, reader: &Reader, batch: &[Stretch], memory: Option<Builder>, range: TimeRange) -> Result<Sources, QueryError> {
-        let mut tables: Vec<_> = self.tenants.iter().map(|asked| (asked.clone(), Vec::new())).collect();
-        batch.iter().flat_map(|stretch| &stretch.tables).for_each(|(tenant, table)| tables[*tenant].1.push(table.clone()));
-        let mut sources = gather::gather(reader, tables, memory, range).await?;
+    async fn gather(
+        &mut self,
+        reader: &Reader,
+        batch: &[Stretch],
+        memory: Option<SourceList>,
+        range: TimeRange,
+    ) -> Result<Sources, QueryError> {
+        let mut list = memory.unwrap_or_else(|| SourceList::new(reader.work.budget()));
+        for tenant in &self.tenants {
+            let tables = batch.iter().flat_map(|stretch| &stretch.tables).filter(|(number, _)| *number == tenant.number);
+            let tables = tables.map(|(_, table)| table.clone()).collect();
+            list = list.with_tables(reader, tenant, tables, range).await?;
+        }
+        let mut sources = list.finish();
         sources.stats.unreadable += self.missing.len() as u64;
-        sources.warnings.extend_from_slice(&self.missing);
+        sources.warnings.append(&mut self.missing);
         Ok(sources)
     }
 
@@ -189,9 +204,9 @@ impl Days {
     }
 
     /// The line bytes that are left in memory, and a copy with only the objects that are left.
-    pub(crate) fn ahead(&self, range: TimeRange) -> (u64, Days) {
-        let stored = Days { tenants: self.tenants.clone(), left: self.left.clone(), listed: self.listed, ..Days::default() };
-        (self.memory.as_ref().map_or(0, |memory| memory.sources().line_bytes(range)), stored)
+    pub(crate) fn ahead(&self) -> (u64, Days) {
+        let stored = Days { tenants: self.tenants.clone(), left: self.left.clone(), listed: self.listed, ..Days::none(self.range) };
+        (self.memory.as_ref().map_or(0, |memory| memory.sources.line_bytes(self.range)), stored)
     }
 }
 
@@ -210,6 +225,17 @@ impl Stretch {
         let newest = ids().max().filter(|_| is_complete && tables.iter().all(|(_, table)| table.problem.is_none()));
         let objects = ids().map(|id| xxh3_128(&id.to_le_bytes())).fold(0, u128::wrapping_add);
         Stretch { first: day, last: day, stored: newest.map(|newest| StoredDay { day, newest, objects }), tables, has_memory: false }
+    }
+
+    /// Splits `range` where the object after the first `objects` begins, or a later one if those begin with the range.
+    fn split(&self, objects: usize, range: TimeRange, direction: Direction) -> Option<(TimeRange, TimeRange)> {
+        let known = self.tables.iter().flat_map(|(_, table)| &table.objects).filter_map(|object| object.rows());
+        let known = known.filter(|rows| range.overlaps(rows.min_time, rows.max_time));
+        let border = |min, max: Timestamp| if direction == Direction::Forward { min } else { Timestamp(max.0.saturating_add(1)) };
+        let mut borders: Vec<Timestamp> = known.map(|rows| border(rows.min_time, rows.max_time)).collect();
+        borders.sort_unstable_by(|one, two| if direction == Direction::Forward { one.cmp(two) } else { two.cmp(one) });
+        let mut splits = borders.iter().take(borders.len() / 2 + 1).skip(objects).map(|at| cutoff::split_at(range, *at, direction));
+        splits.find(|(near, _)| !near.is_empty())
     }
 
     fn stored_bytes(&self) -> u64 {
