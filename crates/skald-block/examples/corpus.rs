@@ -203,9 +203,8 @@ fn read_back(totals: &Totals) -> Result<(), Box<dyn Error>> {
     println!("timestamps: {:.0} M rows/s", rows as f64 / (cpu_time() - start).as_secs_f64() / 1e6);
     let start = cpu_time();
     for (footer, object) in &totals.objects {
-        for frame in footer.blocks.iter().flat_map(|block| &block.frames) {
-            let range = frame.extent.range();
-            decoder.frame(frame, &object[range.start as usize..range.end as usize])?;
+        for (block, frame) in footer.blocks.iter().flat_map(|block| std::iter::repeat(block).zip(&block.frames)) {
+            decoder.frame(block, frame, |extent| &object[extent.offset as usize..extent.range().end as usize], usize::MAX)?;
         }
     }
     println!("lines: {:.0} MB/s", totals.raw as f64 / (cpu_time() - start).as_secs_f64() / 1e6);
@@ -253,7 +252,7 @@ fn matching(footer: &Footer, object: &bytes::Bytes, query: &FilterQuery) -> Resu
     let filters = footer.filters.as_ref().map_err(Clone::clone)?;
     let slice = |range: std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);
     let pages: BTreeMap<u32, FilterPage> = filters
-        .pages_needed(query)
+        .pages_needed(query, &BlockSet::all(footer.blocks.len()))
         .into_iter()
         .map(|page| Ok((page, filters.parse_page(page, &slice(filters.page_range(page)))?)))
         .collect::<Result<_, Box<dyn Error>>>()?;

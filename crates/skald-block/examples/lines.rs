@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     let raw = streams.iter().map(|rows| rows.line_bytes().len()).sum::<usize>() as f64;
     println!("| {:.1} MB | raw ÷ stored | object written, MB/s | decoded, MB/s |\n|---|---|---|---|", raw / 1e6);
-    let text = |level| WriterOptions { level, ..WriterOptions::default() };
+    let text = |level| WriterOptions { level, columnar: false, ..WriterOptions::default() };
     for (name, options) in [("zstd 1", text(1)), ("zstd 7", text(7)), ("zstd 19", text(19)), ("columns", WriterOptions::dense())] {
         let mut cost = Cost::default();
         streams.iter().try_for_each(|rows| measure(rows, &options, &mut cost))?;
@@ -46,14 +46,15 @@ fn measure(rows: &Rows, options: &WriterOptions, cost: &mut Cost) -> Result<(), 
     cost.write += started.elapsed();
     let bytes = |range: std::ops::Range<u64>| &object[range.start as usize..range.end as usize];
     let (trailer, mut decoder) = (Trailer::parse(&object, object.len() as u64)?, Decoder::new());
-    for frame in Footer::parse(&trailer, bytes(trailer.footer_range()))?.blocks.iter().flat_map(|block| &block.frames) {
+    let footer = Footer::parse(&trailer, bytes(trailer.footer_range()))?;
+    for (block, frame) in footer.blocks.iter().flat_map(|block| std::iter::repeat(block).zip(&block.frames)) {
         let mut fastest = Duration::MAX;
         for _ in 0..RUNS {
             let started = Instant::now();
-            decoder.frame(frame, bytes(frame.extent.range()))?;
+            decoder.frame(block, frame, |extent| bytes(extent.range()), usize::MAX)?;
             fastest = fastest.min(started.elapsed());
         }
-        cost.stored += frame.extent.stored_len as usize;
+        cost.stored += block.fields.iter().fold(frame.extent.stored_len, |sum, field| sum + field.extent.stored_len) as usize;
         cost.read += fastest;
     }
     Ok(())

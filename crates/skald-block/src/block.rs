@@ -1,8 +1,8 @@
 use crate::column;
-use crate::columnar::ColumnarWriter;
+use crate::columnar::{ColumnarLines, ColumnarWriter, MetadataPage};
 use crate::directory::{BLOCK_CELLS_MAX, BlockEntry, ColumnEntry, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};
-use crate::extent::{Extent, Packer};
-use crate::filter::FilterBuilder;
+use crate::extent::{Extent, Packer, Unpacker};
+use crate::filter::{BlockContent, FilterBuilder};
 use crate::merge::line_span;
 use crate::packed::pack;
 use crate::wire::put_varint;
@@ -10,8 +10,12 @@ use crate::{BLOCK_ROWS_MAX, EncodeError, ObjectSection};
 use skald_model::{Column, ColumnsBuilder, Level, PresentColumns, Rows, Timestamp};
 use std::ops::Range;
 
-/// Maximum metadata bytes per block. A single row may exceed it.
-const BLOCK_METADATA_BYTES: usize = 4 << 20;
+/// How much goes into a block. A single row may exceed it.
+#[derive(Clone, Copy)]
+pub(crate) struct BlockSize {
+    pub(crate) line_bytes: usize,
+    pub(crate) metadata_bytes: usize,
+}
 
 /// Per-row metadata sizes, computed once for all pieces cut from the rows.
 pub(crate) struct RowWeights {
@@ -71,9 +75,9 @@ impl BlockBuilder {
         self.lines.len()
     }
 
-    /// The longest prefix of `span` that fits, up to `block_bytes` of lines. Empty if the block is full. An empty block always accepts one
+    /// The longest prefix of `span` that fits, up to `size`. Empty if the block is full. An empty block always accepts one
     /// row.
-    pub(crate) fn cut_piece(&self, rows: &Rows, weights: &mut RowWeights, span: Range<usize>, block_bytes: usize) -> Piece {
+    pub(crate) fn cut_piece(&self, rows: &Rows, weights: &mut RowWeights, span: Range<usize>, size: BlockSize) -> Piece {
         weights.pieces += 1;
         let piece = weights.pieces;
         let mut columns = weights.present.dense().to_vec();
@@ -85,8 +89,8 @@ impl BlockBuilder {
             let block_rows = self.timestamps.len() + (end - start) + 1;
             let full = block_rows > BLOCK_ROWS_MAX
                 || block_rows * (self.columns.len() + columns.len()) > BLOCK_CELLS_MAX
-                || self.lines.len() + line_bytes + line > block_bytes
-                || self.metadata_bytes + metadata_bytes + values > BLOCK_METADATA_BYTES;
+                || self.lines.len() + line_bytes + line > size.line_bytes
+                || self.metadata_bytes + metadata_bytes + values > size.metadata_bytes;
             if full && (end > start || !self.is_empty()) {
                 columns.truncate(known);
                 break;
@@ -162,24 +166,17 @@ impl BlockBuilder {
         let line_lengths = sink.append(&scratch, ObjectSection::LineLengths { block: number }, "line lengths")?;
         let columnar =
             sink.columnar.as_mut().and_then(|writer| writer.append(sink.out, sink.packer, &block.lines, &block.line_ends, number));
-        let (frames, ranges) = match columnar {
-            Some((frame, ranges)) => (vec![frame], ranges),
-            None => (sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?, None),
+        let (frames, fields, ranges, values) = match columnar {
+            Some(ColumnarLines { frame, fields, ranges, values }) => (vec![frame], fields, ranges, values),
+            None => (sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?, Vec::new(), None, None),
         };
-        sink.filters.add_lines(&block.lines, &block.line_ends);
-        let mut columns = Vec::with_capacity(block.columns.len());
         let mut ordered = block.columns.finish(rows);
         ordered.sort_by(|one, two| (one.name(), one.is_derived()).cmp(&(two.name(), two.is_derived())));
-        for column in &ordered {
-            column::encode(column, &mut scratch);
-            let part = ObjectSection::Column { block: number, column: columns.len() as u32 };
-            let extent = sink.append(&scratch, part, "metadata")?;
-            columns.push(ColumnEntry { name: column.name().clone(), derived: column.is_derived(), extent });
-        }
-        sink.filters.close_block(&ordered, block.lines.len());
-        let line_bytes = block.lines.len() as u32;
-        let entry =
-            BlockEntry { number, rows: rows as u32, line_bytes, runs: block.runs, timestamps, line_lengths, frames, columns, ranges };
+        let append = |(column, at)| sink.append_column(column, ObjectSection::Column { block: number, column: at }, &mut scratch);
+        let columns = ordered.iter().zip(0..).map(append).collect::<Result<_, _>>()?;
+        sink.filters.add_block(&BlockContent { lines: &block.lines, ends: &block.line_ends, columns: &ordered, values: values.as_ref() });
+        let (rows, line_bytes, runs) = (rows as u32, block.lines.len() as u32, block.runs);
+        let entry = BlockEntry { number, group: number, rows, line_bytes, runs, timestamps, line_lengths, frames, fields, columns, ranges };
         // Reuse the line buffer for the next block.
         self.lines = block.lines;
         self.lines.clear();
@@ -192,12 +189,25 @@ pub(crate) struct Sink<'a> {
     pub(crate) out: &'a mut Vec<u8>,
     pub(crate) packer: &'a mut Packer,
     pub(crate) columnar: Option<&'a mut ColumnarWriter>,
+    /// Set if metadata is written as pages, which are read back with it.
+    pub(crate) unpacker: Option<&'a mut Unpacker>,
     pub(crate) filters: &'a mut FilterBuilder,
 }
 
 impl Sink<'_> {
     fn append(&mut self, raw: &[u8], part: ObjectSection, what: &'static str) -> Result<Extent, EncodeError> {
         self.packer.append(self.out, raw, part, what)
+    }
+
+    /// Appends a metadata column as a page, or in a simpler encoding where a page cannot hold it.
+    fn append_column(&mut self, column: &Column, part: ObjectSection, scratch: &mut Vec<u8>) -> Result<ColumnEntry, EncodeError> {
+        let (name, derived) = (column.name().clone(), column.is_derived());
+        if let Some(page) = self.unpacker.as_mut().and_then(|unpacker| MetadataPage::encode(part, column, self.packer, unpacker)) {
+            let extent = Extent::append(self.out, &[&[column::PAGE], &page.bytes[..]].concat(), part);
+            return Ok(ColumnEntry { name, derived, extent, bounds: page.bounds });
+        }
+        column::encode(column, scratch);
+        Ok(ColumnEntry { name, derived, extent: self.append(scratch, part, "metadata")?, bounds: None })
     }
 
     /// Splits lines into roughly equal frames of about `frame_bytes` at most. A line is never split.

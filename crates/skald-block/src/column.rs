@@ -16,6 +16,9 @@ const HEX: u8 = 2;
 /// UUIDs in lower case with dashes, 16 bytes each; lengths 0 or 16.
 const UUID: u8 = 3;
 
+/// A page like that of a field; from version 4 on.
+pub(crate) const PAGE: u8 = 4;
+
 const WORDS_MAX: usize = 4096;
 const UUID_TEXT: usize = 36;
 const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];
@@ -94,19 +97,6 @@ impl<'a> Words<'a> {
             (self.list.len() - 1) as u16
         })
     }
-}
-
-/// Whether an encoded column contains the stored form of `value`.
-pub(crate) fn may_hold(encoded: &[u8], value: &[u8]) -> bool {
-    let mut stored = Vec::new();
-    match encoded.first() {
-        Some(&HEX) if is_hex(value) => put_hex(&mut stored, value),
-        Some(&UUID) if is_uuid(value) => put_uuid(&mut stored, value),
-        Some(&(HEX | UUID)) => return false,
-        Some(&(DICTIONARY | BYTES)) => stored.extend_from_slice(value),
-        _ => return true,
-    }
-    memchr::memmem::find(encoded, &stored).is_some()
 }
 
 /// Decodes a column of `rows` rows written by [`encode`].
@@ -232,7 +222,6 @@ mod tests {
         let found = decode(Reader::new(&out, ObjectSection::Info, 0), values.len(), "n".into(), false).expect("just encoded");
         let found: Vec<Vec<u8>> = (0..values.len()).map(|row| found.value(row).to_vec()).collect();
         assert_eq!(found, values);
-        assert!(values.iter().step_by(50).all(|value| may_hold(&out, value)) && !may_hold(&out, b"0123456789abcdef"));
         out.len()
     }
 

@@ -1,13 +1,14 @@
+use crate::columnar::MetadataPage;
 use crate::directory::{BlockEntry, ColumnEntry, FrameEntry};
-use crate::extent::{Extent, PartBytes, Unpacker};
+use crate::extent::{Extent, Unpacker};
 use crate::packed::unpack;
-use crate::{Codec, ColumnarFrame, FormatError, column};
+use crate::{Codec, ColumnarFrame, FieldPage, FormatError, column};
 use skald_model::{Column, Rows};
 
 /// Decodes stored columns. Holds a decompression context, so reuse it.
 ///
-/// Each method takes exactly the bytes of an extent from the directory, verifies them first unless [`PartBytes`] says that this was done,
-/// and allocates no more than the size that the directory declares.
+/// Each method takes exactly the bytes of an extent from the directory, verifies them first, and
+/// allocates no more than the size that the directory declares.
 pub struct Decoder {
     unpacker: Unpacker,
 }
@@ -27,7 +28,7 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn timestamps<'a>(&mut self, block: &BlockEntry, stored: impl Into<PartBytes<'a>>) -> Result<Vec<i64>, FormatError> {
+    pub fn timestamps(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<i64>, FormatError> {
         let extent = &block.timestamps;
         let raw = extent.open(stored, &mut self.unpacker)?;
         let mut reader = extent.reader(&raw);
@@ -51,7 +52,7 @@ impl Decoder {
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn line_ends<'a>(&mut self, block: &BlockEntry, stored: impl Into<PartBytes<'a>>) -> Result<Vec<u32>, FormatError> {
+    pub fn line_ends(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Vec<u32>, FormatError> {
         let extent = &block.line_lengths;
         let raw = extent.open(stored, &mut self.unpacker)?;
         let mut reader = extent.reader(&raw);
@@ -70,54 +71,50 @@ impl Decoder {
         Ok(ends)
     }
 
-    /// Lines of a frame, end to end, from the bytes of its extent.
+    /// At least the first `len` bytes of the lines of a block's frame, end to end. A short prefix may be cheaper. `stored` gives the bytes
+    /// of the frame's extent and of the block's fields.
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn frame(&mut self, frame: &FrameEntry, stored: &[u8]) -> Result<Vec<u8>, FormatError> {
-        self.frame_start(frame, stored, frame.extent.raw_len as usize)
+    pub fn frame<'a>(
+        &'a mut self,
+        block: &'a BlockEntry,
+        frame: &FrameEntry,
+        stored: impl Fn(&Extent) -> &'a [u8],
+        len: usize,
+    ) -> Result<Vec<u8>, FormatError> {
+        if frame.extent.codec == Codec::Columnar {
+            return Ok(self.columnar(frame, &block.fields, stored)?.all_lines()?.bytes);
+        }
+        Ok(frame.extent.open_start(stored(&frame.extent), len, &mut self.unpacker)?.into_owned())
     }
 
-    /// A frame whose codec is [`Codec::Columnar`], from the bytes of its extent.
+    /// A frame whose codec is [`Codec::Columnar`], with the `fields` of its block. `stored` gives the bytes of their extents. It may give
+    /// none for a field that will not be read.
     ///
     /// # Errors
-    /// If the bytes are corrupt.
-    pub fn columnar<'a, 'b: 'a>(
+    /// If the frame is corrupt.
+    pub fn columnar<'a>(
         &'a mut self,
         frame: &FrameEntry,
-        stored: impl Into<PartBytes<'b>>,
+        fields: &'a [FieldPage],
+        stored: impl Fn(&Extent) -> &'a [u8],
     ) -> Result<ColumnarFrame<'a>, FormatError> {
-        ColumnarFrame::open(frame, stored.into(), &mut self.unpacker)
+        ColumnarFrame::open(frame, fields, stored, &mut self.unpacker)
     }
 
-    /// Decodes at least the first `len` bytes of a frame's lines. Cheaper than [`Decoder::frame`] for a short prefix.
+    /// A metadata column of a block, from the bytes of its extent. Given `rows`, which ascend, the other rows may be left empty.
     ///
     /// # Errors
     /// If the bytes are corrupt.
-    pub fn frame_start<'a>(&mut self, frame: &FrameEntry, stored: impl Into<PartBytes<'a>>, len: usize) -> Result<Vec<u8>, FormatError> {
-        if frame.extent.codec == Codec::Columnar {
-            return Ok(ColumnarFrame::open(frame, stored.into(), &mut self.unpacker)?.all_lines()?.bytes);
-        }
-        Ok(frame.extent.open_start(stored, len, &mut self.unpacker)?.into_owned())
-    }
-
-    /// A metadata column of a block, from the bytes of its extent.
-    ///
-    /// # Errors
-    /// If the bytes are corrupt.
-    pub fn column<'a>(
-        &mut self,
-        block: &BlockEntry,
-        column: &ColumnEntry,
-        stored: impl Into<PartBytes<'a>>,
-    ) -> Result<Column, FormatError> {
+    pub fn column(&mut self, block: &BlockEntry, column: &ColumnEntry, stored: &[u8], rows: Option<&[u32]>) -> Result<Column, FormatError> {
         let raw = column.extent.open(stored, &mut self.unpacker)?;
-        column::decode(column.extent.reader(&raw), block.rows as usize, column.name.clone(), column.derived)
-    }
-
-    /// False if no row of a metadata column has this value. Much cheaper than decoding. Returns true for a corrupt column.
-    pub fn may_hold<'a>(&mut self, column: &ColumnEntry, stored: impl Into<PartBytes<'a>>, value: &[u8]) -> bool {
-        column.extent.open(stored, &mut self.unpacker).map_or(true, |raw| column::may_hold(&raw, value))
+        match raw.split_first() {
+            Some((&column::PAGE, page)) => {
+                MetadataPage::decode(column, column.extent.reader(page), block.rows as usize, rows, &mut self.unpacker)
+            }
+            _ => column::decode(column.extent.reader(&raw), block.rows as usize, column.name.clone(), column.derived),
+        }
     }
 
     /// All rows of a block, from the bytes of [`BlockEntry::range`].
@@ -125,21 +122,24 @@ impl Decoder {
     /// # Errors
     /// If any part is corrupt.
     pub fn block(&mut self, block: &BlockEntry, stored: &[u8]) -> Result<Rows, FormatError> {
-        let bytes = |extent: &Extent| part_of(block, extent, stored);
+        let start = block.range().start;
+        let bytes = |extent: &Extent| part_of(extent, start, stored);
         let timestamps = self.timestamps(block, bytes(&block.timestamps))?;
         let line_ends = self.line_ends(block, bytes(&block.line_lengths))?;
-        let mut lines = Vec::with_capacity(block.line_bytes as usize);
+        let mut lines = Vec::new();
         for frame in &block.frames {
-            lines.extend_from_slice(&self.frame(frame, bytes(&frame.extent))?);
+            let more = self.frame(block, frame, |extent| part_of(extent, start, stored), usize::MAX)?;
+            if lines.is_empty() { lines = more } else { lines.extend(more) }
         }
-        let columns = block.columns.iter().map(|column| self.column(block, column, bytes(&column.extent))).collect::<Result<_, _>>()?;
+        let columns =
+            block.columns.iter().map(|column| self.column(block, column, bytes(&column.extent), None)).collect::<Result<_, _>>()?;
         Rows::from_columns(timestamps, line_ends, lines, columns).map_err(|_| block.timestamps.malformed("columns do not fit together"))
     }
 }
 
-/// Slices a part out of its block's bytes. Truncation is caught later, when the part is verified.
-fn part_of<'a>(block: &BlockEntry, extent: &Extent, stored: &'a [u8]) -> &'a [u8] {
-    let start = (extent.offset - block.range().start) as usize;
+/// Slices a part out of the bytes from `offset` on. Truncation is caught later, when the part is verified.
+fn part_of<'a>(extent: &Extent, offset: u64, stored: &'a [u8]) -> &'a [u8] {
+    let start = (extent.offset - offset) as usize;
     let rest = stored.get(start..).unwrap_or_default();
     &rest[..rest.len().min(extent.stored_len as usize)]
 }

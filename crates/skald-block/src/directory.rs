@@ -1,8 +1,10 @@
+use crate::columnar::FIELD_PAGES_MAX;
 use crate::fields::{put_fields, skip_fields, take_fields};
-use crate::wire::{Reader, put_bytes, put_varint};
-use crate::{BLOCK_ROWS_MAX, Extent, FieldRanges, FormatError, ObjectSection, PART_RAW_MAX};
+use crate::wire::{Reader, put_bytes, put_signed, put_varint};
+use crate::{BLOCK_ROWS_MAX, Codec, Extent, FieldName, FieldPage, FieldRanges, FormatError, ObjectSection, PART_RAW_MAX, layout};
 use skald_model::Timestamp;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 /// Slots of per-level counts: one per [`skald_model::Level`], then [`OTHER_LEVEL`].
@@ -18,6 +20,10 @@ const METADATA_BYTES_MAX: usize = BLOCK_CELLS_MAX * PART_RAW_MAX * 2;
 /// Tag of a block's [`FieldRanges`].
 const RANGES: u64 = 2;
 
+/// Flags of a block: its first run belongs to the last stream of the block before, and it belongs to the group of that block.
+const CONTINUES_STREAM: u8 = 1;
+const CONTINUES_GROUP: u8 = 2;
+
 /// Minimum size of a run in the directory.
 const RUN_BYTES_MIN: usize = 7;
 
@@ -26,6 +32,8 @@ const RUN_BYTES_MIN: usize = 7;
 pub struct BlockEntry {
     /// Number in the object.
     pub number: u32,
+    /// Number of the first block of its group, whose pages are interleaved.
+    pub group: u32,
     pub rows: u32,
     /// Raw bytes of all lines.
     pub line_bytes: u32,
@@ -37,6 +45,9 @@ pub struct BlockEntry {
     pub line_lengths: Extent,
     /// Lines, in pieces.
     pub frames: Vec<FrameEntry>,
+    /// The fields that a columnar frame keeps in pages of their own.
+    pub fields: Vec<FieldPage>,
+    /// Metadata.
     pub columns: Vec<ColumnEntry>,
     /// Bounds of the numeric fields of its lines, where they are known.
     pub ranges: Option<FieldRanges>,
@@ -83,6 +94,14 @@ pub struct ColumnEntry {
     /// Whether the server derived the values.
     pub derived: bool,
     pub extent: Extent,
+    pub(crate) bounds: Option<(i64, i64)>,
+}
+
+impl ColumnEntry {
+    /// Bounds of its values, if all are known to be plain decimal numbers.
+    pub fn bounds(&self) -> Option<RangeInclusive<f64>> {
+        self.bounds.map(|(min, max)| min as f64..=max as f64)
+    }
 }
 
 /// The size of a derived value in volumes. Loki stores it as two 4-byte numbers, and dashboards compare the totals.
@@ -108,16 +127,15 @@ impl FrameEntry {
 }
 
 impl BlockEntry {
-    /// Every stored part, in file order.
+    /// Every stored part.
     pub fn extents(&self) -> impl Iterator<Item = &Extent> {
-        let fixed = [&self.timestamps, &self.line_lengths];
-        fixed.into_iter().chain(self.frames.iter().map(|frame| &frame.extent)).chain(self.columns.iter().map(|column| &column.extent))
+        let lines = self.frames.iter().map(|frame| &frame.extent).chain(self.fields.iter().map(|field| &field.extent));
+        [&self.timestamps, &self.line_lengths].into_iter().chain(lines).chain(self.columns.iter().map(|column| &column.extent))
     }
 
-    /// The block's byte range in the object.
+    /// From the block's first byte in the object to its last. Parts of the other blocks of its group lie between.
     pub fn range(&self) -> Range<u64> {
-        let end = self.extents().last().map_or(self.timestamps.offset, |extent| extent.range().end);
-        self.timestamps.offset..end
+        self.timestamps.offset..self.extents().map(|extent| extent.range().end).max().unwrap_or_default()
     }
 
     /// Earliest and latest row.
@@ -143,27 +161,40 @@ impl BlockEntry {
     }
 }
 
-/// Encodes the directory of contiguous blocks. `names` are their column names, sorted.
-pub(crate) fn encode(blocks: &[BlockEntry], names: &[(Arc<str>, bool)], min_time: Timestamp, version: u32) -> Vec<u8> {
+/// The names that the blocks of an object refer to by number. Both lists ascend.
+struct Names {
+    metadata: Vec<(Arc<str>, bool)>,
+    fields: Vec<Arc<FieldName>>,
+}
+
+/// Encodes the directory of an object's blocks.
+pub(crate) fn encode(blocks: &[BlockEntry], min_time: Timestamp, version: u32) -> Vec<u8> {
+    fn numbered<T: Ord>(all: impl Iterator<Item = T>) -> BTreeMap<T, u64> {
+        all.collect::<BTreeSet<T>>().into_iter().zip(0..).collect()
+    }
     let mut out = Vec::new();
-    let fields = |out: &mut Vec<u8>, fields: &[(u64, Vec<u8>)]| {
+    let extensions = |out: &mut Vec<u8>, fields: &[(u64, Vec<u8>)]| {
         if version > 2 {
             put_fields(out, fields);
         }
     };
-    fields(&mut out, &[]);
-    let numbers: rustc_hash::FxHashMap<(&str, bool), usize> =
-        names.iter().enumerate().map(|(i, (name, derived))| ((name.as_ref(), *derived), i)).collect();
-    put_varint(&mut out, names.len() as u64);
-    for (name, derived) in names {
+    extensions(&mut out, &[]);
+    let metadata = numbered(blocks.iter().flat_map(|block| &block.columns).map(|column| (&*column.name, column.derived)));
+    put_varint(&mut out, metadata.len() as u64);
+    for (name, derived) in metadata.keys() {
         put_bytes(&mut out, name.as_bytes());
         out.push(u8::from(*derived));
+    }
+    let fields = numbered(blocks.iter().flat_map(|block| &block.fields).map(|field| &*field.name));
+    if version >= 4 {
+        put_varint(&mut out, fields.len() as u64);
+        fields.keys().for_each(|name| name.put(&mut out));
     }
     put_varint(&mut out, blocks.len() as u64);
     let mut last = None;
     for block in blocks {
         let first = block.runs.first().map(|run| run.stream);
-        out.push(u8::from(first == last));
+        out.push(if first == last { CONTINUES_STREAM } else { 0 } | if block.group == block.number { 0 } else { CONTINUES_GROUP });
         last = block.runs.last().map(|run| run.stream);
         put_varint(&mut out, block.runs.len() as u64);
         block.runs.iter().for_each(|run| encode_run(&mut out, run, min_time));
@@ -174,12 +205,24 @@ pub(crate) fn encode(blocks: &[BlockEntry], names: &[(Arc<str>, bool)], min_time
             put_varint(&mut out, u64::from(frame.rows));
             frame.extent.put(&mut out, version);
         }
+        if version >= 4 {
+            put_varint(&mut out, block.fields.len() as u64);
+        }
+        for field in &block.fields {
+            put_varint(&mut out, fields[&*field.name]);
+            put_varint(&mut out, u64::from(field.extent.stored_len));
+            out.extend_from_slice(&field.extent.crc.to_le_bytes());
+        }
         put_varint(&mut out, block.columns.len() as u64);
         for column in &block.columns {
-            put_varint(&mut out, numbers[&(column.name.as_ref(), column.derived)] as u64);
+            put_varint(&mut out, metadata[&(&*column.name, column.derived)]);
             column.extent.put(&mut out, version);
+            if version >= 4 {
+                out.push(u8::from(column.bounds.is_some()));
+                column.bounds.into_iter().flat_map(|(min, max)| [min, max]).for_each(|bound| put_signed(&mut out, bound));
+            }
         }
-        fields(&mut out, block.ranges.as_ref().map(|ranges| (RANGES, ranges.encode())).as_slice());
+        extensions(&mut out, block.ranges.as_ref().map(|ranges| (RANGES, ranges.encode())).as_slice());
     }
     out
 }
@@ -201,31 +244,37 @@ fn encode_run(out: &mut Vec<u8>, run: &Run, min_time: Timestamp) {
 /// Reads the directory of an object whose first block begins at `body` and whose entries lie between two times.
 pub(crate) fn parse(mut reader: Reader<'_>, body: u64, times: (Timestamp, Timestamp)) -> Result<Vec<BlockEntry>, FormatError> {
     skip_fields(&mut reader)?;
-    let mut names: Vec<(Arc<str>, bool)> = Vec::new();
+    let mut names = Names { metadata: Vec::new(), fields: Vec::new() };
     for _ in 0..reader.count()? {
-        let name: (Arc<str>, bool) = (reader.text()?.into(), reader.u8()? != 0);
-        if names.last().is_some_and(|last| *last >= name) {
-            return Err(reader.malformed("metadata names are not in order"));
-        }
-        names.push(name);
+        names.metadata.push((reader.text()?.into(), reader.u8()? != 0));
+    }
+    for _ in 0..if reader.version() >= 4 { reader.count()? } else { 0 } {
+        names.fields.push(Arc::new(FieldName::take(&mut reader)?));
+    }
+    if !names.metadata.is_sorted_by(|one, two| one < two) || !names.fields.is_sorted_by(|one, two| one < two) {
+        return Err(reader.malformed("names are not in order"));
     }
     let (mut blocks, mut offset): (Vec<BlockEntry>, u64) = (Vec::new(), body);
-    for number in 0..reader.count()? {
+    for number in 0..reader.count()? as u32 {
+        let flags = reader.u8()?;
+        let known = if reader.version() >= 4 { CONTINUES_STREAM | CONTINUES_GROUP } else { CONTINUES_STREAM };
+        if flags & !known != 0 || (flags != 0 && number == 0) {
+            return Err(reader.malformed("a block goes on with no stream or group"));
+        }
+        let group = blocks.last().filter(|_| flags & CONTINUES_GROUP != 0).map_or(number, |before| before.group);
         let last = blocks.last().and_then(|block| block.runs.last());
-        let runs = parse_runs(&mut reader, last, times)?;
-        blocks.push(parse_block(&mut reader, number as u32, runs, &names, &mut offset)?);
+        let runs = parse_runs(&mut reader, last, flags & CONTINUES_STREAM != 0, times)?;
+        blocks.push(BlockEntry { group, ..parse_block(&mut reader, number, runs, &names, &mut offset)? });
     }
+    let version = reader.version();
+    blocks.chunk_by_mut(|one, two| one.group == two.group).fold(body, |offset, group| layout::place_group(group, offset, version));
     reader.finish()?;
     Ok(blocks)
 }
 
 /// Parses a block's runs. `last` is the previous block's last run. Stream numbers are consecutive, so they are not stored.
-fn parse_runs(reader: &mut Reader<'_>, last: Option<&Run>, times: (Timestamp, Timestamp)) -> Result<Vec<Run>, FormatError> {
-    let goes_on = match (reader.u8()?, last) {
-        (0, _) => None,
-        (1, Some(last)) => Some(last),
-        _ => return Err(reader.malformed("a block goes on with no stream")),
-    };
+fn parse_runs(reader: &mut Reader<'_>, last: Option<&Run>, goes_on: bool, times: (Timestamp, Timestamp)) -> Result<Vec<Run>, FormatError> {
+    let goes_on = last.filter(|_| goes_on);
     let first = goes_on.map_or_else(|| last.map_or(0, |last| last.stream + 1), |last| last.stream);
     let count = reader.count()?.min(BLOCK_ROWS_MAX + 1);
     let (mut runs, mut rows): (Vec<Run>, u32) = (Vec::with_capacity(count.min(reader.rest().len() / RUN_BYTES_MIN)), 0);
@@ -246,13 +295,7 @@ fn parse_runs(reader: &mut Reader<'_>, last: Option<&Run>, times: (Timestamp, Ti
     }
 }
 
-fn parse_block(
-    reader: &mut Reader<'_>,
-    number: u32,
-    runs: Vec<Run>,
-    names: &[(Arc<str>, bool)],
-    offset: &mut u64,
-) -> Result<BlockEntry, FormatError> {
+fn parse_block(reader: &mut Reader<'_>, number: u32, runs: Vec<Run>, names: &Names, offset: &mut u64) -> Result<BlockEntry, FormatError> {
     let rows = runs.iter().map(|run| run.rows).sum();
     let line_bytes: u64 = runs.iter().map(|run| u64::from(run.line_bytes)).sum();
     if line_bytes > PART_RAW_MAX as u64 {
@@ -262,7 +305,11 @@ fn parse_block(
     let timestamps = Extent::take(reader, ObjectSection::Timestamps { block: number }, offset)?;
     let line_lengths = Extent::take(reader, ObjectSection::LineLengths { block: number }, offset)?;
     let frames = parse_frames(reader, number, offset, rows, line_bytes)?;
-    let columns = parse_columns(reader, number, offset, rows, names)?;
+    let fields = if reader.version() >= 4 { parse_field_pages(reader, number, &names.fields)? } else { Vec::new() };
+    if !fields.is_empty() && !matches!(&frames[..], [frame] if !matches!(frame.extent.codec, Codec::Stored | Codec::Zstd)) {
+        return Err(reader.malformed("a block has pages of fields, but no columnar frame"));
+    }
+    let columns = parse_columns(reader, number, offset, rows, &names.metadata)?;
     let mut ranges = None;
     take_fields(reader, |tag, value| {
         if tag == RANGES {
@@ -270,7 +317,7 @@ fn parse_block(
         }
         Ok(tag == RANGES)
     })?;
-    Ok(BlockEntry { number, rows, line_bytes, runs, timestamps, line_lengths, frames, columns, ranges })
+    Ok(BlockEntry { number, group: number, rows, line_bytes, runs, timestamps, line_lengths, frames, fields, columns, ranges })
 }
 
 fn parse_run(reader: &mut Reader<'_>, stream: u32, first_row: u32, times: (Timestamp, Timestamp)) -> Result<Run, FormatError> {
@@ -319,6 +366,20 @@ fn parse_frames(reader: &mut Reader<'_>, block: u32, offset: &mut u64, rows: u32
     Ok(frames)
 }
 
+fn parse_field_pages(reader: &mut Reader<'_>, block: u32, names: &[Arc<FieldName>]) -> Result<Vec<FieldPage>, FormatError> {
+    let count = reader.at_most(FIELD_PAGES_MAX.min(names.len()).min(reader.rest().len()), "a block has too many fields")?;
+    let mut pages = Vec::with_capacity(count);
+    for field in 0..count as u32 {
+        let name = names[reader.at_most(names.len() - 1, "a field has an unknown name")?].clone();
+        let (part, len) = (ObjectSection::Field { block, field }, reader.at_most(PART_RAW_MAX, "a part is too long")? as u32);
+        pages.push(FieldPage {
+            name,
+            extent: Extent { part, offset: 0, stored_len: len, raw_len: len, codec: Codec::Stored, crc: reader.u32()? },
+        });
+    }
+    Ok(pages)
+}
+
 fn parse_columns(
     reader: &mut Reader<'_>,
     block: u32,
@@ -338,7 +399,8 @@ fn parse_columns(
         }
         let (name, derived) = names[at].clone();
         let extent = Extent::take(reader, ObjectSection::Column { block, column: number as u32 }, offset)?;
-        columns.push(ColumnEntry { name, derived, extent });
+        let bounds = if reader.version() >= 4 && reader.u8()? != 0 { Some((reader.signed()?, reader.signed()?)) } else { None };
+        columns.push(ColumnEntry { name, derived, extent, bounds });
     }
     Ok(columns)
 }

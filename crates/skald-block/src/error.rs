@@ -37,6 +37,13 @@ pub enum ObjectSection {
         /// Number of the frame in it.
         frame: u32,
     },
+    /// The values of one field of the lines.
+    Field {
+        /// Number of the block.
+        block: u32,
+        /// Number of the field in it.
+        field: u32,
+    },
     /// A metadata column.
     Column {
         /// Number of the block.
@@ -60,6 +67,7 @@ impl fmt::Display for ObjectSection {
             ObjectSection::Timestamps { block } => write!(f, "timestamps of block {block}"),
             ObjectSection::LineLengths { block } => write!(f, "line lengths of block {block}"),
             ObjectSection::Lines { block, frame } => write!(f, "lines of block {block}, frame {frame}"),
+            ObjectSection::Field { block, field } => write!(f, "field {field} of block {block}"),
             ObjectSection::Column { block, column } => write!(f, "metadata column {column} of block {block}"),
         }
     }

@@ -64,21 +64,14 @@ pub struct Extent {
     pub crc: u32,
 }
 
-/// The stored bytes of a part. Those converted from a slice are verified before they are decoded.
-#[derive(Debug, Clone, Copy)]
-pub struct PartBytes<'a> {
-    pub bytes: &'a [u8],
-    /// Whether these very bytes have passed [`Extent::check`] before.
-    pub is_verified: bool,
-}
-
-impl<'a, T: AsRef<[u8]> + ?Sized> From<&'a T> for PartBytes<'a> {
-    fn from(bytes: &'a T) -> Self {
-        PartBytes { bytes: bytes.as_ref(), is_verified: false }
-    }
-}
-
 impl Extent {
+    /// Appends a part as it is.
+    pub(crate) fn append(out: &mut Vec<u8>, stored: &[u8], part: ObjectSection) -> Self {
+        let (offset, len) = (out.len() as u64, stored.len() as u32);
+        out.extend_from_slice(stored);
+        Extent { part, offset, stored_len: len, raw_len: len, codec: Codec::Stored, crc: crc32fast::hash(stored) }
+    }
+
     /// The bytes of the object to read.
     pub fn range(&self) -> Range<u64> {
         self.offset..self.offset + u64::from(self.stored_len)
@@ -97,14 +90,13 @@ impl Extent {
         if computed != crc { Err(FormatError::Checksum { part, offset, stored: crc, computed }) } else { Ok(()) }
     }
 
-    /// Checks `stored`, unless that was done before.
-    pub(crate) fn verified<'a>(&self, stored: PartBytes<'a>) -> Result<&'a [u8], FormatError> {
-        if stored.is_verified { Ok(stored.bytes) } else { self.check(stored.bytes).map(|()| stored.bytes) }
+    pub(crate) fn verified<'a>(&self, stored: &'a [u8]) -> Result<&'a [u8], FormatError> {
+        self.check(stored).map(|()| stored)
     }
 
     /// Checks and decompresses.
-    pub(crate) fn open<'a>(&self, stored: impl Into<PartBytes<'a>>, unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
-        let stored = self.verified(stored.into())?;
+    pub(crate) fn open<'a>(&self, stored: &'a [u8], unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
+        let stored = self.verified(stored)?;
         let raw = match self.codec {
             Codec::Stored => return Ok(Cow::Borrowed(stored)),
             Codec::Zstd => unpacker.decompress(stored, self.raw_len as usize),
@@ -115,21 +107,13 @@ impl Extent {
     }
 
     /// Verifies the part and decompresses at least its first `len` bytes.
-    pub(crate) fn open_start<'a>(
-        &self,
-        stored: impl Into<PartBytes<'a>>,
-        len: usize,
-        unpacker: &mut Unpacker,
-    ) -> Result<Cow<'a, [u8]>, FormatError> {
+    pub(crate) fn open_start<'a>(&self, stored: &'a [u8], len: usize, unpacker: &mut Unpacker) -> Result<Cow<'a, [u8]>, FormatError> {
         let raw_len = self.raw_len as usize;
         // Decompressing a small remainder is cheaper than streaming, which needs a window as large as the part.
         if self.codec != Codec::Zstd || len > raw_len - raw_len / 8 || raw_len > WINDOW_MAX {
             return self.open(stored, unpacker);
         }
-        unpacker
-            .decompress_start(self.verified(stored.into())?, len)
-            .map(Cow::Owned)
-            .ok_or_else(|| self.malformed("it does not decompress"))
+        unpacker.decompress_start(self.verified(stored)?, len).map(Cow::Owned).ok_or_else(|| self.malformed("it does not decompress"))
     }
 
     pub(crate) fn malformed(&self, what: &'static str) -> FormatError {
@@ -146,7 +130,7 @@ impl Extent {
             out.push(self.codec.number());
         }
         put_varint(out, u64::from(self.stored_len));
-        put_varint(out, u64::from(self.raw_len));
+        put_varint(out, u64::from(self.raw_len - if version >= 4 { self.stored_len } else { 0 }));
         out.extend_from_slice(&self.crc.to_le_bytes());
     }
 
@@ -155,6 +139,7 @@ impl Extent {
         let codec = if reader.version() > 2 { Some(Codec::of(reader.u8()?)) } else { None };
         let stored_len = reader.at_most(PART_RAW_MAX, "a part is too long")? as u32;
         let raw_len = reader.at_most(PART_RAW_MAX, "a part is too long")? as u32;
+        let raw_len = raw_len + if reader.version() >= 4 { stored_len } else { 0 };
         let codec = codec.unwrap_or_else(|| Codec::by_length(stored_len, raw_len));
         if !is_possible(stored_len, raw_len, codec) {
             return Err(reader.malformed("a part has an impossible length"));
@@ -211,9 +196,7 @@ impl Packer {
         // Every query reads timestamps, and unpacking them is several times faster than decompressing them.
         let compressed = compressed.filter(|stored| !matches!(part, ObjectSection::Timestamps { .. }) || 2 * stored.len() <= raw.len());
         let (codec, stored) = compressed.map_or((Codec::Stored, raw), |stored| (Codec::Zstd, stored));
-        let offset = out.len() as u64;
-        out.extend_from_slice(stored);
-        Ok(Extent { part, offset, stored_len: stored.len() as u32, raw_len: raw.len() as u32, codec, crc: crc32fast::hash(stored) })
+        Ok(Extent { raw_len: raw.len() as u32, codec, ..Extent::append(out, stored, part) })
     }
 }
 

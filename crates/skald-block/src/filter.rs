@@ -1,16 +1,24 @@
-//! N-gram filters that show which blocks may contain a string, with one bit per block and hash value.
+//! Filters that show which blocks may contain a string, a value or an id. They have false positives, but no false negatives.
 //!
-//! A gram is any 4 consecutive bytes of a line, any 6 that are all hex digits, dots or colons, or a whole metadata `name=value`. Half of
-//! the 6-byte grams with no dot or colon are skipped, chosen by hash. ASCII letters in lines are lowercased. Each gram sets the bit for its
-//! hash, so a block cannot contain a string unless all of the string's grams are present.
+//! A gram is any 4 consecutive bytes of a line, any 6 that are all hex digits, dots or colons, a whole metadata `name=value`, or the value
+//! of a field. Half of the 6-byte grams with no dot or colon are skipped, chosen by hash. ASCII letters in lines are lowercased. Each gram
+//! sets the bit for its hash, so a block cannot contain a string unless all of the string's grams are present. Ids have a table of their own.
 
+mod block_set;
 mod build;
+mod id_table;
+mod ids;
+mod marks;
+mod matrix;
 mod probe;
+mod shape;
 
-pub use build::FilterBuilder;
-pub(crate) use build::{FilterShape, block_bits};
-pub use probe::{BlockSet, FilterIndex, FilterPage, FilterQuery};
+pub use block_set::BlockSet;
+pub(crate) use build::{BlockContent, FilterBuilder, StoredFilters};
+pub use probe::{FilterIndex, FilterPage, FilterQuery};
+pub(crate) use shape::FilterShape;
 
+const WIDTH_LOG2_MIN: u32 = 8;
 /// The widest filter uses this many hash bits.
 pub(crate) const WIDTH_LOG2_MAX: u32 = 18;
 /// Rows of the transposed filter go into pages of about this many bytes.
@@ -53,8 +61,7 @@ const PAIR_MASK: u64 = (1 << 10) - 1;
 /// filter would pass half of all blocks.
 ///
 /// They share their highest bits, so their rows are close together and usually in one page.
-pub(crate) fn pair_hashes(name: &str, value: &[u8], version: u32) -> [u64; PAIR_HASHES_MAX] {
-    let seed = xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), 2);
+fn pair_hashes(seed: u64, value: &[u8], version: u32) -> [u64; PAIR_HASHES_MAX] {
     let hash = xxhash_rust::xxh3::xxh3_64_with_seed(value, seed);
     if version == 2 {
         return std::array::from_fn(|i| hash.rotate_left(16 * i as u32));
@@ -62,6 +69,25 @@ pub(crate) fn pair_hashes(name: &str, value: &[u8], version: u32) -> [u64; PAIR_
     // An odd step visits every position before repeating.
     let (neighbours, step) = (hash & !(PAIR_MASK << PAIR_SHIFT), hash >> 10 | 1);
     std::array::from_fn(|i| neighbours | (hash.wrapping_add(step.wrapping_mul(i as u64)) & PAIR_MASK) << PAIR_SHIFT)
+}
+
+/// What the name of a pair adds to its hashes.
+fn pair_seed(name: &str) -> u64 {
+    xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), 2)
+}
+
+/// The longest value of a field that filters know.
+pub(crate) const VALUE_BYTES_MAX: usize = 64;
+/// Values with more decimal digits are mostly times, for which nobody asks, or ids, which have their table.
+const VALUE_DIGITS_MAX: usize = 12;
+const VALUE_HASHES: usize = 6;
+
+/// The hashes of a field's value. `None` for values that filters leave out, among them fractions such as `12.5`.
+fn value_hashes(value: &[u8]) -> Option<[u64; VALUE_HASHES]> {
+    let value = Some(value).filter(|value| (1..=VALUE_BYTES_MAX).contains(&value.len()))?;
+    let digits = value.iter().filter(|byte| byte.is_ascii_digit()).count();
+    let is_fraction = digits + 1 == value.len() && value.contains(&b'.');
+    (digits <= VALUE_DIGITS_MAX && !is_fraction).then(|| *pair_hashes(0, value, 4).first_chunk().expect("a pair has more"))
 }
 
 /// Whether six of these in a row make a long gram.

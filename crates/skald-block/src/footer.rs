@@ -74,7 +74,7 @@ impl Footer {
         let stream_spans = blocks.iter().map(|block| (stream(block.runs.first()), stream(block.runs.last()))).collect();
         let heap_bytes = blocks.iter().map(block_bytes).sum::<usize>() + info.replaces.iter().map(|name| name.len() + 24).sum::<usize>();
         let totals = Totals::of(&blocks);
-        let heap_bytes = heap_bytes + totals.heap_bytes();
+        let heap_bytes = heap_bytes + totals.heap_bytes() + filters.as_ref().map_or(0, FilterIndex::heap_bytes);
         Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters, stream_spans, totals, heap_bytes })
     }
 
@@ -127,6 +127,12 @@ impl Footer {
         })
     }
 
+    /// The bytes of a block's group. A reader of whole neighbouring blocks fetches these once.
+    pub fn group_range(&self, block: &BlockEntry) -> Range<u64> {
+        let group = &self.blocks[block.group as usize..];
+        group[0].range().start..group[group.partition_point(|other| other.group == block.group) - 1].range().end
+    }
+
     /// Looks up a run. May panic if the reference is from another object.
     pub fn run(&self, at: RunRef) -> &Run {
         &self.blocks[at.block as usize].runs[at.run as usize]
@@ -142,6 +148,7 @@ fn block_bytes(block: &BlockEntry) -> usize {
     size_of::<(BlockEntry, u32, u32)>()
         + block.runs.capacity() * size_of::<Run>()
         + block.frames.capacity() * size_of::<crate::FrameEntry>()
+        + block.fields.capacity() * size_of::<crate::FieldPage>()
         + block.columns.capacity() * size_of::<crate::ColumnEntry>()
         + block.ranges.as_ref().map_or(0, crate::FieldRanges::heap_bytes)
 }

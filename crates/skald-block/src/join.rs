@@ -118,7 +118,7 @@ impl JoinError {
 /// The result replaces `info.replaces`, the inputs, and everything they replaced. The output is deterministic. It is identical to what an
 /// [`ObjectWriter`] would write for all rows at once, unless blocks are split for having too many metadata names.
 ///
-/// Memory: the output, plus each input's footer, labels, one decoded block and a copy of some of its rows. It does not depend on the number
+/// Memory: the output, plus each input's footer, labels, one stored group, one decoded block and a copy of some of its rows. It does not depend on the number
 /// of rows per stream or timestamp. Each block is read and decoded once, except blocks holding a single timestamp of a stream that is in
 /// several inputs.
 ///

@@ -1,7 +1,7 @@
 //! Turns sorted rows into a *data object* and back: columns, compression, filters, footer, checksums.
 //!
 //! A data object holds many streams of one tenant, one UTC day and one retention class: a body of **blocks** (up to 1 MiB of lines each, rows
-//! sorted by stream, then time), pages of substring **filters**, the **stream table**, a **footer** and a fixed **trailer**. Everything here is pure:
+//! sorted by stream, then time), pages of **filters**, the **stream table**, a **footer** and a fixed **trailer**. Everything here is pure:
 //! bytes in, bytes out. The byte layout is in `docs/formats/data-object.md`.
 //!
 //! Writing: [`merge_rows`] sorts the chunks of a stream, [`ObjectWriter`] takes streams in label order and gives an [`EncodedObject`].
@@ -12,13 +12,14 @@
 //! 1. The last [`Trailer::LEN`] bytes → [`Trailer::parse`] → [`Trailer::footer_range`] → [`Footer::parse`].
 //! 2. [`Footer::open_streams`] returns a [`StreamTable`], which maps labels to stream numbers if these are not yet known.
 //!    [`Footer::runs_of`] maps a stream number to blocks and runs, with their times and counts.
-//! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] rule out blocks that cannot contain a string.
+//! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] rule out blocks that cannot contain a string, value or id.
 //! 4. [`Footer::open_digests`] shows whether two objects have the same rows for a stream and hour.
 //! 5. [`Decoder`] decodes one timestamp column, metadata column or frame of lines at a time.
 //! 6. [`ColumnarFrame`] reads individual rows and fields of a columnar frame.
 //!
 //! Every part has a checksum that is verified before the part is decoded; damage is a [`FormatError`] that names part and offset.
 
+mod bits;
 mod block;
 mod column;
 mod columnar;
@@ -32,6 +33,7 @@ mod filter;
 mod footer;
 mod info;
 mod join;
+mod layout;
 mod merge;
 mod packed;
 mod rewrite;
@@ -43,13 +45,13 @@ mod windows;
 mod wire;
 mod writer;
 
-pub use columnar::{ColumnarFrame, FieldChoice, FieldRanges, Projection, Syntax, Text};
+pub use columnar::{ColumnarFrame, FieldChoice, FieldName, FieldPage, FieldRanges, Projection, Syntax, Text};
 pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher};
 pub use directory::{BlockEntry, ColumnEntry, DERIVED_VALUE_BYTES, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};
 pub use error::{EncodeError, FormatError, ObjectSection};
-pub use extent::{Codec, Extent, PartBytes};
-pub use filter::{BlockSet, FilterBuilder, FilterIndex, FilterPage, FilterQuery};
+pub use extent::{Codec, Extent};
+pub use filter::{BlockSet, FilterIndex, FilterPage, FilterQuery};
 pub use footer::{Footer, RunRef};
 pub use info::{ObjectInfo, ObjectSummary};
 pub use join::{JoinError, JoinInput, KeepAll, ReadAt, Sieve, join_objects, join_sieved};
@@ -60,7 +62,7 @@ pub use totals::StreamTotals;
 pub use trailer::{Section, Trailer};
 pub use verify::{verify_checksums, verify_object};
 pub use windows::WindowDigests;
-pub use writer::{EncodedObject, ObjectWriter, WriterOptions};
+pub use writer::{EncodedObject, FormatVersion, ObjectWriter, WriterOptions};
 
 /// Maximum raw line bytes per block. A single line may exceed it.
 pub const BLOCK_LINE_BYTES: usize = 1 << 20;

@@ -1,20 +1,18 @@
-use crate::directory::{self, BlockEntry};
 use crate::extent::{Codec, Extent, Unpacker};
 use crate::filter::FilterShape;
 use crate::info::{self, Extras};
 use crate::trailer::{MAGIC, Section, Trailer};
-use crate::{Footer, FormatError, ObjectSection};
+use crate::{Footer, FormatError, ObjectSection, directory, layout};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 
-/// Every separately stored part of an object, in file order.
+/// Every separately stored part of an object.
 ///
 /// # Errors
 /// When the footer is damaged.
 pub fn parts_of(object: &Bytes) -> Result<Vec<ObjectSection>, FormatError> {
     let (_, footer) = open(object)?;
     let blocks = footer.blocks.iter().flat_map(|block| block.extents()).map(|extent| extent.part);
-    let pages = footer.filters.iter().flat_map(|filters| 0..filters.pages()).map(FilterShape::part);
+    let pages = footer.filters.iter().flat_map(|filters| 0..filters.pages()).map(ObjectSection::FilterPage);
     Ok(blocks.chain(pages).chain(footer.digests.map(|digests| digests.part)).chain(Section::ALL.map(Section::part)).collect())
 }
 
@@ -28,11 +26,13 @@ pub fn parts_of(object: &Bytes) -> Result<Vec<ObjectSection>, FormatError> {
 pub fn rewrite_part(object: &Bytes, part: ObjectSection, change: impl FnOnce(&mut Vec<u8>)) -> Result<Bytes, FormatError> {
     let (trailer, footer) = open(object)?;
     let mut rewriter = Rewriter { object, part, change: Some(change), out: MAGIC.to_vec() };
-    let blocks = footer.blocks.iter().map(|block| rewriter.block(block)).collect::<Result<Vec<_>, _>>()?;
+    let mut blocks = footer.blocks.clone();
+    for extent in blocks.chunk_by_mut(|one, two| one.group == two.group).flat_map(|group| layout::pages_in_order(group, trailer.version()))
+    {
+        *extent = rewriter.copy(extent)?;
+    }
     let filters = rewriter.filters(&footer)?;
     let digests = footer.digests.map(|digests| rewriter.copy(&digests)).transpose()?;
-    let names: BTreeSet<_> = blocks.iter().flat_map(|block| &block.columns).map(|column| (column.name.clone(), column.derived)).collect();
-    let names: Vec<_> = names.into_iter().collect();
     let mut sections = Vec::new();
     for section in Section::ALL {
         let extent = trailer.section(section);
@@ -41,7 +41,7 @@ pub fn rewrite_part(object: &Bytes, part: ObjectSection, change: impl FnOnce(&mu
                 let extras = Extras { opened: footer.opened, digests, deletes: footer.deletes };
                 info::encode(&footer.info, &footer.summary, &extras, trailer.version())
             }
-            Section::Directory => directory::encode(&blocks, &names, footer.summary.min_time, trailer.version()),
+            Section::Directory => directory::encode(&blocks, footer.summary.min_time, trailer.version()),
             Section::Filters => filters.encode(),
             Section::Streams => extent.open(rewriter.stored(extent), &mut Unpacker::new())?.into_owned(),
         };
@@ -73,9 +73,7 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
     /// Appends a part uncompressed, applying the change if it is the target.
     fn append(&mut self, part: ObjectSection, mut raw: Vec<u8>) -> Extent {
         self.change_if(part, &mut raw);
-        let (offset, len, crc) = (self.out.len() as u64, raw.len() as u32, crc32fast::hash(&raw));
-        self.out.extend_from_slice(&raw);
-        Extent { part, offset, stored_len: len, raw_len: len, codec: Codec::Stored, crc }
+        Extent::append(&mut self.out, &raw, part)
     }
 
     fn change_if(&mut self, part: ObjectSection, raw: &mut Vec<u8>) {
@@ -86,21 +84,12 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
         }
     }
 
-    fn block(&mut self, block: &BlockEntry) -> Result<BlockEntry, FormatError> {
-        let mut block = block.clone();
-        let extents = [&mut block.timestamps, &mut block.line_lengths].into_iter();
-        let extents = extents.chain(block.frames.iter_mut().map(|frame| &mut frame.extent));
-        for extent in extents.chain(block.columns.iter_mut().map(|column| &mut column.extent)) {
-            *extent = self.copy(extent)?;
-        }
-        Ok(block)
-    }
-
     /// Copies a part's stored bytes, applying the change if it is the target.
     fn copy(&mut self, extent: &Extent) -> Result<Extent, FormatError> {
         let stored = self.stored(extent);
         if extent.part == self.part && extent.codec == Codec::Columnar {
-            return Ok(Extent { codec: extent.codec, raw_len: extent.raw_len, ..self.append(extent.part, stored.to_vec()) });
+            let changed = self.append(extent.part, stored.to_vec());
+            return Ok(Extent { codec: extent.codec, raw_len: extent.raw_len.max(changed.stored_len), ..changed });
         }
         if extent.part == self.part {
             let raw = extent.open(stored, &mut Unpacker::new())?.into_owned();
@@ -114,13 +103,17 @@ impl<'a, F: FnOnce(&mut Vec<u8>)> Rewriter<'a, F> {
     /// Copies the filter pages and returns their shape with the new offset.
     fn filters(&mut self, footer: &Footer) -> Result<FilterShape, FormatError> {
         let filters = footer.filters.as_ref().map_err(Clone::clone)?;
-        let shape = FilterShape { offset: self.out.len() as u64, ..filters.shape().clone() };
+        let mut shape = FilterShape { offset: self.out.len() as u64, ..filters.shape().clone() };
         for page in 0..filters.pages() {
             let range = filters.page_range(page);
             let mut bits = self.object[range.start as usize..range.end as usize - 4].to_vec();
-            self.change_if(FilterShape::part(page), &mut bits);
+            self.change_if(ObjectSection::FilterPage(page), &mut bits);
             self.out.extend_from_slice(&bits);
             self.out.extend_from_slice(&crc32fast::hash(&bits).to_le_bytes());
+            if let Some(of_ids) = page.checked_sub(shape.gram_pages()) {
+                let before = of_ids.checked_sub(1).map_or(0, |before| shape.ids.page_ends[before as usize]);
+                shape.ids.page_ends[of_ids as usize] = before + bits.len() as u64 + 4;
+            }
         }
         Ok(shape)
     }

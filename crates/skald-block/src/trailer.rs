@@ -5,8 +5,8 @@ use std::ops::Range;
 
 /// First and last bytes of every object.
 pub(crate) const MAGIC: [u8; 8] = *b"SKALDOBJ";
-/// Format version written here.
-pub(crate) const VERSION: u32 = 3;
+/// Newest format version.
+pub(crate) const VERSION: u32 = 4;
 /// Oldest format version read here.
 const OLDEST_VERSION: u32 = 2;
 /// Width of the first section's offset. The bits above it hold the sections' codecs, four bits each.

@@ -1,7 +1,7 @@
 use crate::block::{count_levels, weigh_metadata};
 use crate::directory::BlockEntry;
 use crate::extent::{Extent, Unpacker};
-use crate::filter::{FilterIndex, FilterShape, block_bits};
+use crate::filter::{FilterIndex, StoredFilters};
 use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::Digester;
 use crate::{Decoder, Footer, FormatError, ObjectSection};
@@ -63,7 +63,7 @@ fn verify_sections(object: &Bytes, trailer: &Trailer, found: &mut Vec<FormatErro
 
 fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut Vec<FormatError>) {
     let filters = footer.filters.as_ref().map_err(|error| found.push(error.clone())).ok();
-    let pages = filters.and_then(|filters| Some((filters.shape(), verify_pages(object, filters, found)?)));
+    let filters = filters.and_then(|filters| verify_pages(object, filters, found));
     let digests = verify_digests(object, footer, found);
     let (mut decoder, mut digester, before) = (Decoder::new(), Digester::new(&footer.info), found.len());
     let streams = footer.open_streams(slice(object, footer.streams.range())).map_err(|error| found.push(error)).ok();
@@ -79,9 +79,7 @@ fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut 
                         digester.add(&streams.labels(run.stream), &rows, run.row_range());
                     }
                 }
-                if let Some((shape, pages)) = &pages
-                    && !has_all_grams(shape, pages, block, &rows)
-                {
+                if filters.as_ref().is_some_and(|filters| !filters.cover(block.number, &rows)) {
                     found.push(trailer.section(Section::Filters).malformed("a block has a gram that its filter lacks"));
                 }
             }
@@ -112,21 +110,17 @@ fn verify_digests(object: &Bytes, footer: &Footer, found: &mut Vec<FormatError>)
     }
 }
 
-/// The concatenated rows of all pages, if every page is intact.
-fn verify_pages(object: &Bytes, filters: &FilterIndex, found: &mut Vec<FormatError>) -> Option<Vec<u8>> {
-    let (mut rows, mut sound) = (Vec::new(), true);
+/// The filters, if every page is intact.
+fn verify_pages<'a>(object: &Bytes, filters: &'a FilterIndex, found: &mut Vec<FormatError>) -> Option<StoredFilters<'a>> {
+    let mut pages = Vec::new();
     for page in 0..filters.pages() {
-        let range = filters.page_range(page);
-        let stored = slice(object, range);
+        let stored = slice(object, filters.page_range(page));
         match filters.parse_page(page, &object.slice_ref(stored)) {
-            Ok(_) => rows.extend_from_slice(&stored[..stored.len() - 4]),
-            Err(error) => {
-                found.push(error);
-                sound = false;
-            }
+            Ok(_) => pages.push(&stored[..stored.len() - 4]),
+            Err(error) => found.push(error),
         }
     }
-    sound.then_some(rows)
+    (pages.len() == filters.pages() as usize).then(|| StoredFilters::new(filters.shape(), &pages))
 }
 
 fn verify_block(object: &Bytes, block: &BlockEntry, decoder: &mut Decoder) -> Result<Rows, Vec<FormatError>> {
@@ -148,14 +142,6 @@ fn verify_block(object: &Bytes, block: &BlockEntry, decoder: &mut Decoder) -> Re
         }
     }
     Ok(rows)
-}
-
-/// Whether the filters contain every gram of the block. Extra bits are allowed.
-fn has_all_grams(shape: &FilterShape, pages: &[u8], block: &BlockEntry, rows: &Rows) -> bool {
-    let bits = block_bits(rows, block.number, shape);
-    let set = |row: &usize| bits[row / 64] >> (row % 64) & 1 == 1;
-    let at = |row: usize| row * shape.blocks as usize + block.number as usize;
-    (0..1usize << shape.width_log2).filter(set).all(|row| pages[at(row) / 8] >> (at(row) % 8) & 1 == 1)
 }
 
 fn slice(object: &Bytes, range: std::ops::Range<u64>) -> &[u8] {

@@ -1,29 +1,46 @@
-use crate::block::{BlockBuilder, RowWeights, Sink};
+use crate::block::{BlockBuilder, BlockSize, RowWeights, Sink};
 use crate::columnar::ColumnarWriter;
 use crate::directory::{self, BlockEntry};
-use crate::extent::Packer;
+use crate::extent::{Packer, Unpacker};
 use crate::filter::FilterBuilder;
 use crate::info::{self, Extras, ObjectInfo, ObjectSummary};
-use crate::trailer::{MAGIC, Section, Trailer, VERSION};
+use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::Digester;
-use crate::{BLOCK_LINE_BYTES, EncodeError, ObjectSection, ROW_BYTES_MAX, streams};
+use crate::{BLOCK_LINE_BYTES, EncodeError, ObjectSection, ROW_BYTES_MAX, layout, streams};
 use bytes::Bytes;
 use skald_model::{Day, Labels, Rows, Timestamp};
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 
 /// Hourly digests are omitted if they exceed both this size and the following share of the object. Streams with few rows are compared just
 /// as fast without them.
 const DIGESTS_SMALL: usize = 64 << 10;
 const DIGESTS_SHARE: usize = 50;
 
+/// Maximum metadata bytes per block of version 3.
+const METADATA_BYTES_V3: usize = 4 << 20;
+
+/// The versions that can be written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FormatVersion {
+    /// For as long as a process may run that cannot read version 4.
+    V3 = 3,
+    V4 = 4,
+}
+
+impl FormatVersion {
+    /// The newest version that is not above `number`, or else the oldest.
+    pub fn at_most(number: usize) -> Self {
+        if number >= 4 { FormatVersion::V4 } else { FormatVersion::V3 }
+    }
+}
+
 /// Encoding options. Readers do not need to know them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterOptions {
+    pub version: FormatVersion,
     /// zstd level. Higher is smaller and slower.
     pub level: i32,
-    /// Raw line bytes per block, at most [`BLOCK_LINE_BYTES`]. Smaller blocks allow finer skipping but enlarge the directory and filters.
+    /// Raw bytes of lines, and of metadata values, per block, at most [`BLOCK_LINE_BYTES`]. Smaller blocks allow finer skipping but enlarge the directory and filters.
     pub block_bytes: usize,
     /// Raw line bytes per frame. Smaller frames are cheaper for reading a few lines but compress worse.
     pub frame_bytes: usize,
@@ -32,15 +49,20 @@ pub struct WriterOptions {
 }
 
 impl WriterOptions {
+    /// For objects that are written once more by a merge. In version 3 their lines stay text.
+    pub fn quick(version: FormatVersion) -> Self {
+        WriterOptions { version, level: 1, block_bytes: 512 << 10, frame_bytes: 512 << 10, columnar: version >= FormatVersion::V4 }
+    }
+
     /// For objects that are kept for long and read often.
     pub fn dense() -> Self {
-        WriterOptions { level: 7, columnar: true, ..WriterOptions::default() }
+        WriterOptions { level: 7, ..WriterOptions::default() }
     }
 }
 
 impl Default for WriterOptions {
     fn default() -> Self {
-        WriterOptions { level: 1, block_bytes: 512 << 10, frame_bytes: 512 << 10, columnar: false }
+        WriterOptions::quick(FormatVersion::V4)
     }
 }
 
@@ -56,21 +78,24 @@ pub struct EncodedObject {
 
 /// Writes one data object, stream by stream. The output is deterministic.
 ///
-/// Memory: the output, one block, 32 KiB of filter per finished block, and 18 bytes per stream and hour.
+/// Memory: the output, one group of blocks, 32 KiB of filter per finished block, 8 bytes per id, and 18 bytes per stream and hour.
 pub struct ObjectWriter {
     info: ObjectInfo,
     opened: Option<Timestamp>,
     deletes: u64,
     options: WriterOptions,
     packer: Packer,
+    unpacker: Unpacker,
     columnar: Option<ColumnarWriter>,
     filters: FilterBuilder,
     out: Vec<u8>,
+    /// The pages of the blocks from `group_start` on, which are not in `out` yet.
+    group: Vec<u8>,
+    group_start: usize,
     streams: Vec<Labels>,
     /// Time of the last row of the last stream.
     last_time: i64,
     blocks: Vec<BlockEntry>,
-    names: BTreeSet<(Arc<str>, bool)>,
     digester: Digester,
     /// The block that is being filled.
     open: BlockBuilder,
@@ -87,13 +112,15 @@ impl ObjectWriter {
         let frame_bytes = options.frame_bytes.clamp(1, BLOCK_LINE_BYTES);
         Ok(ObjectWriter {
             packer: Packer::new(options.level)?,
-            columnar: options.columnar.then(ColumnarWriter::new).transpose()?,
-            filters: FilterBuilder::default(),
+            unpacker: Unpacker::new(),
+            columnar: options.columnar.then(|| ColumnarWriter::new(options.version >= FormatVersion::V4)).transpose()?,
+            filters: FilterBuilder::new(options.version as u32),
             out: MAGIC.to_vec(),
+            group: Vec::new(),
+            group_start: 0,
             streams: Vec::new(),
             last_time: i64::MIN,
             blocks: Vec::new(),
-            names: BTreeSet::new(),
             digester: Digester::new(&info),
             open: BlockBuilder::default(),
             options: WriterOptions { block_bytes, frame_bytes, ..options },
@@ -153,9 +180,11 @@ impl ObjectWriter {
         }
         self.digester.add(labels, rows, span.clone());
         let number = self.streams.len() as u32 - 1;
+        let line_bytes = self.options.block_bytes;
+        let size = BlockSize { line_bytes, metadata_bytes: if self.is_paged() { line_bytes } else { METADATA_BYTES_V3 } };
         let mut left = span;
         while !left.is_empty() {
-            let piece = self.open.cut_piece(rows, weights, left.clone(), self.options.block_bytes);
+            let piece = self.open.cut_piece(rows, weights, left.clone(), size);
             if piece.rows.is_empty() {
                 self.write_block()?;
                 continue;
@@ -208,20 +237,30 @@ impl ObjectWriter {
 
     fn write_block(&mut self) -> Result<(), EncodeError> {
         let number = u32::try_from(self.blocks.len()).map_err(|_| EncodeError::ObjectTooLarge { what: "blocks" })?;
-        let mut sink = Sink { out: &mut self.out, packer: &mut self.packer, columnar: self.columnar.as_mut(), filters: &mut self.filters };
-        let entry = self.open.write(number, self.options.frame_bytes, &mut sink)?;
-        for column in &entry.columns {
-            if !self.names.contains(&(column.name.clone(), column.derived)) {
-                self.names.insert((column.name.clone(), column.derived));
-            }
+        let unpacker = self.is_paged().then_some(&mut self.unpacker);
+        let (out, packer, columnar) = (&mut self.group, &mut self.packer, self.columnar.as_mut());
+        let entry =
+            self.open.write(number, self.options.frame_bytes, &mut Sink { out, packer, columnar, unpacker, filters: &mut self.filters })?;
+        self.blocks.push(BlockEntry { group: self.group_start as u32, ..entry });
+        if self.group.len() >= layout::GROUP_BYTES || !self.is_paged() {
+            self.write_group();
         }
-        self.blocks.push(entry);
         Ok(())
+    }
+
+    fn is_paged(&self) -> bool {
+        self.options.version >= FormatVersion::V4
+    }
+
+    fn write_group(&mut self) {
+        layout::append_group(&mut self.out, &mut self.blocks[self.group_start..], &self.group, self.options.version as u32);
+        self.group.clear();
+        self.group_start = self.blocks.len();
     }
 
     /// Bytes of the object so far: finished blocks, without the one that is being filled.
     pub fn output_len(&self) -> usize {
-        self.out.len()
+        self.out.len() + self.group.len()
     }
 
     /// Writes the last block, the filters and the footer.
@@ -232,6 +271,8 @@ impl ObjectWriter {
         if !self.open.is_empty() {
             self.write_block()?;
         }
+        self.write_group();
+        let version = self.options.version as u32;
         let span = self.blocks.iter().map(BlockEntry::time_span).reduce(|one, two| (one.0.min(two.0), one.1.max(two.1)));
         let (min_time, max_time) = span.ok_or(EncodeError::Empty)?;
         let line_bytes = self.blocks.iter().map(|block| u64::from(block.line_bytes)).sum();
@@ -242,11 +283,10 @@ impl ObjectWriter {
             Some(raw) => Some(self.packer.append(&mut self.out, &raw, ObjectSection::Digests, "digests")?),
             None => None,
         };
-        let names: Vec<_> = self.names.into_iter().collect();
         let sections = [
             streams::encode(&self.streams),
-            info::encode(&self.info, &summary, &Extras { opened: self.opened, digests, deletes: self.deletes }, VERSION),
-            directory::encode(&self.blocks, &names, min_time, VERSION),
+            info::encode(&self.info, &summary, &Extras { opened: self.opened, digests, deletes: self.deletes }, version),
+            directory::encode(&self.blocks, min_time, version),
             filters.encode(),
         ];
         let mut append = |section: Section, part| self.packer.append(&mut self.out, &sections[section as usize], part, "footer bytes");
@@ -256,7 +296,7 @@ impl ObjectWriter {
             append(Section::Directory, ObjectSection::Directory)?,
             append(Section::Filters, ObjectSection::Filters)?,
         ];
-        let trailer = Trailer::new(sections, VERSION);
+        let trailer = Trailer::new(sections, version);
         self.out.extend_from_slice(&trailer.encode());
         Ok(EncodedObject { bytes: self.out.into(), summary, stream_count: self.streams.len(), block_count: self.blocks.len() })
     }

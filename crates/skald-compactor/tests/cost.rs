@@ -77,7 +77,7 @@ fn merge(merges: u64, target: u64) -> Cost {
             let name = ObjectName::incoming(table.clone(), DiskId(1), GenerationPart { generation, part: 0 }, "default");
             files.put(&name.to_string(), bytes.clone()).await.expect("the disk works");
         }
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let opened = Catalog::open_for_compactor(store.clone(), seams.clock.clone(), sizes, metrics).await;
         let catalog = Arc::new(opened.expect("the disk works"));

@@ -10,8 +10,6 @@ pub struct CacheBytes {
     /// Open index files.
     pub indexes: u64,
     pub filter_pages: u64,
-    /// Recently read parts of blocks.
-    pub block_parts: u64,
     /// The duplicates found among objects.
     pub overlaps: u64,
     /// Results of metric queries, by object.
@@ -24,12 +22,11 @@ impl Config {
     /// Divides the settings among the caches.
     pub fn cache_bytes(&self) -> CacheBytes {
         let (footers, filters) = (self.querier.footer_cache_size.0, self.querier.filter_cache_size.0);
-        let (block_parts, overlaps) = (filters / 4, filters / 16);
+        let overlaps = filters / 16;
         CacheBytes {
             footers: footers / 2,
             indexes: footers / 2,
-            filter_pages: filters - block_parts - overlaps,
-            block_parts,
+            filter_pages: filters - overlaps,
             overlaps,
             results: self.querier.result_cache_size.0,
             // A querier has no memtables, so it can use their budget.

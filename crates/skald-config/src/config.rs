@@ -171,6 +171,9 @@ settings! {
         /// Maximum size of the disk cache for bucket objects, in `data_dir`. Defaults to a quarter of the disk, at most 50GB. Larger means
         /// fewer bucket reads. The cache shrinks before `free_space_floor` is reached.
         pub cache_size: Option<ByteSize>,
+        /// Format of new data objects: 4, or 3, which earlier releases read too but which is slower to query. Default: 4 for `skald serve`,
+        /// and 3 for the programs of a cluster; set 4 there once no process of an earlier release runs.
+        pub object_version: usize,
         /// Stored size at which the queued objects of a tenant's day are joined and uploaded to the bucket. Default: 1/32 of
         /// `memory_limit`, at most 64MB (8MB for `skald-ingester`). Larger means fewer objects and requests, but uploads need three times
         /// this size in memory.
@@ -310,7 +313,7 @@ settings! {
         /// Cache for index files and object footers, half for each. Default: a twentieth of `memory_limit`, at most 1GB. Larger means fewer
         /// reads from the store.
         pub footer_cache_size: ByteSize,
-        /// Cache for filter pages. A quarter of it holds recently read parts of blocks, and a sixteenth the duplicates found among objects.
+        /// Cache for filter pages. A sixteenth of it holds the duplicates found among objects.
         /// Default: a twentieth of `memory_limit`, at most 2GB. Larger speeds up searches for rare strings over
         /// more data.
         pub filter_cache_size: ByteSize,

@@ -10,9 +10,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 impl Default for Config {
-    /// The defaults of a process of a cluster with 4 GiB of memory, with the shares that memory has in `skald serve`.
+    /// The defaults of a process of a cluster with 4 GiB of memory, with the shares of memory and the object version of `skald serve`.
     fn default() -> Self {
-        Self::defaults(Mode::Compactor, ByteSize::gib(4))
+        let config = Self::defaults(Mode::Compactor, ByteSize::gib(4));
+        Config { storage: StorageConfig { object_version: 4, ..config.storage }, ..config }
     }
 }
 
@@ -43,6 +44,8 @@ impl Config {
             runtime_config: RuntimeConfig::default(),
         };
         if mode == Mode::SingleProcess {
+            // No other process reads its objects.
+            config.storage.object_version = 4;
             config.server.http_listen_address = Ipv4Addr::LOCALHOST.to_string();
             config.server.grpc_listen_address = Ipv4Addr::LOCALHOST.to_string();
         }
@@ -111,6 +114,7 @@ impl StorageConfig {
             url: None,
             free_space_floor: ByteSize::gib(1),
             cache_size: None,
+            object_version: 3,
             upload_target_size: share(memory, 32, ByteSize::mib(64)),
             upload_max_delay: Duration::from_secs(900),
             metadata_service: true,

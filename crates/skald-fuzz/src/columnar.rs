@@ -1,13 +1,17 @@
 //! Lines that are stored as columns.
 
 use crate::Target;
-use crate::object::{DAY, footer, info, slice};
-use skald_block::{Codec, Decoder, Extent, FieldChoice, FilterQuery, FrameEntry, ObjectSection, ObjectWriter, Syntax, WriterOptions};
+use crate::object::{DAY, footer, info, page};
+use bytes::Bytes;
+use skald_block::{
+    BlockEntry, Codec, Decoder, FieldChoice, FilterQuery, ObjectSection, ObjectWriter, Syntax, WriterOptions, parts_of, rewrite_part,
+};
 use skald_model::{Labels, RowsBuilder};
 use skald_testkit::log_lines;
+use std::sync::LazyLock;
 
 /// Rows in the seed frames.
-const ROWS: u32 = 80;
+const ROWS: usize = 80;
 /// A zstd level low enough to leave heads and pieces uncompressed, so that mutations reach them.
 const UNCOMPRESSED: i32 = -100_000;
 
@@ -18,10 +22,12 @@ pub(crate) const LINES: Target = Target {
     tokens: &["{", "}", "[", "]", "\"", "\\", "=", ":", ",", " ", "\n", "null"],
     run: |bytes| {
         let lines: Vec<&[u8]> = bytes.split(|byte| *byte == b'\n').collect();
-        let mut found = Vec::new();
-        for (frame, stored) in frames(&lines) {
-            found.extend(Decoder::new().frame(&frame, &stored).expect("just written"));
-            assert!(frame.extent.codec != Codec::Columnar || read_in_every_way(&frame, &stored));
+        let (object, mut found) = (object_of(&lines), Vec::new());
+        for block in &footer(&object).expect("just written").1.blocks {
+            let rows = Decoder::new().block(block, &object[block.range().start as usize..]).expect("just written");
+            found.extend_from_slice(rows.line_bytes());
+            assert!(rows.columns().iter().all(|copy| (0..rows.len()).all(|row| copy.value(row) == rows.line(row))));
+            assert!(block.frames[0].extent.codec != Codec::Columnar || read_in_every_way(&object, block));
         }
         assert!(found == lines.concat());
     },
@@ -29,30 +35,49 @@ pub(crate) const LINES: Target = Target {
 
 pub(crate) const FRAME: Target = Target {
     name: "columnar-frame",
-    about: "the raw length of a frame of columns and its stored bytes, with the checksum put right",
+    about: "the number of a frame of columns or of a page of values, and its stored bytes, with lengths and checksums put right",
     seeds: || {
-        let all =
-            (0..24).flat_map(|seed| frames(&log_lines(seed, ROWS as usize))).filter(|(frame, _)| frame.extent.codec == Codec::Columnar);
-        all.map(|(frame, stored)| [&frame.extent.raw_len.to_le_bytes()[..], &stored].concat()).collect()
+        let seed = |(number, (object, part)): (usize, &(Bytes, ObjectSection))| {
+            let mut seed = (number as u16).to_le_bytes().to_vec();
+            rewrite_part(object, *part, |stored| seed.extend_from_slice(stored)).expect("sound");
+            seed
+        };
+        PAGES.iter().enumerate().map(seed).collect()
     },
     tokens: &[],
     run: |bytes| {
-        let Some((raw_len, stored)) = bytes.split_first_chunk() else { return };
-        let (stored_len, raw_len, crc) = (stored.len() as u32, u32::from_le_bytes(*raw_len), crc32fast::hash(stored));
-        let extent =
-            Extent { part: ObjectSection::Lines { block: 0, frame: 0 }, offset: 0, stored_len, raw_len, codec: Codec::Columnar, crc };
-        read_in_every_way(&FrameEntry { first_row: 0, rows: ROWS, line_start: 0, extent }, stored);
+        let Some((number, stored)) = bytes.split_first_chunk() else { return };
+        let (object, part) = &PAGES[usize::from(u16::from_le_bytes(*number)) % PAGES.len()];
+        let object = rewrite_part(object, *part, |bytes| *bytes = stored.to_vec()).expect("it was sound");
+        for block in footer(&object).iter().flat_map(|(_, footer)| &footer.blocks) {
+            read_in_every_way(&object, block);
+            let _ = Decoder::new().block(block, &object[block.range().start as usize..]);
+        }
     },
 };
 
-fn frames(lines: &[impl AsRef<[u8]>]) -> Vec<(FrameEntry, bytes::Bytes)> {
+/// The frames and pages of some objects with one columnar block.
+static PAGES: LazyLock<Vec<(Bytes, ObjectSection)>> = LazyLock::new(|| {
+    let is_columnar = |object: &Bytes| footer(object).expect("just written").1.blocks[0].frames[0].extent.codec == Codec::Columnar;
+    let has_values = |part: &ObjectSection| {
+        matches!(part, ObjectSection::Lines { .. } | ObjectSection::Field { field: 0..2, .. } | ObjectSection::Column { .. })
+    };
+    let objects = (0..24).map(|seed| object_of(&log_lines(seed, ROWS))).filter(is_columnar);
+    objects
+        .flat_map(|object| parts_of(&object).expect("sound").into_iter().filter(has_values).map(move |part| (object.clone(), part)))
+        .collect()
+});
+
+/// Each row has its line as metadata too.
+fn object_of(lines: &[impl AsRef<[u8]>]) -> Bytes {
     let mut rows = RowsBuilder::default();
-    lines.iter().for_each(|line| rows.push(DAY.start(), line.as_ref()));
+    for line in lines {
+        rows.push(DAY.start(), line.as_ref());
+        rows.set_metadata("copy", line.as_ref(), false);
+    }
     let mut writer = ObjectWriter::new(info(), WriterOptions { level: UNCOMPRESSED, ..WriterOptions::dense() }).expect("valid");
     writer.add_stream(&Labels::empty(), &rows.finish()).expect("in order");
-    let object = writer.finish().expect("has rows").bytes;
-    let (_, footer) = footer(&object).expect("just written");
-    footer.blocks.iter().flat_map(|block| &block.frames).map(|frame| (*frame, slice(&object, frame.extent.range()))).collect()
+    writer.finish().expect("has rows").bytes
 }
 
 struct ShortKeys;
@@ -68,9 +93,9 @@ impl FieldChoice for ShortKeys {
 }
 
 /// Returns whether every way of reading succeeded, and asserts that the results have the requested size.
-fn read_in_every_way(entry: &FrameEntry, stored: &[u8]) -> bool {
-    let mut decoder = Decoder::new();
-    let Ok(mut frame) = decoder.columnar(entry, stored) else { return false };
+fn read_in_every_way(object: &[u8], block: &BlockEntry) -> bool {
+    let (mut decoder, entry) = (Decoder::new(), &block.frames[0]);
+    let Ok(mut frame) = decoder.columnar(entry, &block.fields, |extent| page(object, extent)) else { return false };
     let found = frame.candidates(&FilterQuery::Contains { literal: b":200,\"a".to_vec(), ignore_case: true });
     assert!(found.iter().flatten().all(|found| found.len() == entry.rows as usize));
     let projection = frame.project(&ShortKeys, entry.rows as usize / 4..entry.rows as usize);

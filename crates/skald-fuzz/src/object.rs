@@ -4,8 +4,8 @@
 use crate::Target;
 use bytes::Bytes;
 use skald_block::{
-    Decoder, FilterQuery, Footer, FormatError, JoinInput, ObjectInfo, ObjectWriter, Section, StreamTable, Trailer, WriterOptions,
-    join_objects, parts_of, rewrite_part, verify_object,
+    BLOCK_LINE_BYTES, BlockSet, Decoder, Extent, FilterQuery, Footer, FormatError, JoinInput, ObjectInfo, ObjectWriter, Section,
+    StreamTable, Syntax, Trailer, WriterOptions, join_objects, parts_of, rewrite_part, verify_object,
 };
 use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use std::collections::HashMap;
@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 pub(crate) const OBJECT: Target = Target {
     name: "object",
     about: "a data object, opened in every way and joined with a sound one",
-    seeds: || vec![SOUND.to_vec(), object_of(&[("a", 1)]).to_vec(), VERSION_2.to_vec()],
+    seeds: || vec![SOUND.to_vec(), object_of(&[("a", 1)]).to_vec(), VERSION_2.to_vec(), VERSION_3.to_vec()],
     tokens: &[],
     run: |bytes| {
         let object = Bytes::copy_from_slice(bytes);
@@ -50,7 +50,8 @@ pub(crate) const PART: Target = Target {
     },
 };
 
-/// A small object of version 2, which must stay readable.
+/// Objects of earlier versions, which must stay readable.
+const VERSION_3: &[u8] = include_bytes!("../../skald-block/tests/golden/v3-columnar.skald");
 const VERSION_2: &[u8] = include_bytes!("../../skald-block/tests/golden/v2-tiny.skald");
 
 pub(crate) const DAY: Day = Day(20_000);
@@ -76,10 +77,11 @@ fn rows(from: u64, count: u64) -> Rows {
     let mut builder = RowsBuilder::default();
     for i in from..from + count {
         let hex = format!("{:032x}", hash(i));
-        builder.push(
-            Timestamp(DAY.start().0 + (i / 3) as i64),
-            format!("GET /{} from 10.0.0.{} id={}", i % 13, i % 251, &hex[..10]).as_bytes(),
-        );
+        let line = match i / 30 % 2 {
+            0 => format!("GET /{} from 10.0.0.{} id={}", i % 13, i % 251, &hex[..10]),
+            _ => format!(r#"{{"n":{},"req":{{"id":"{}"}}}}"#, i % 13, &hex[..16]),
+        };
+        builder.push(Timestamp(DAY.start().0 + (i / 3) as i64), line.as_bytes());
         builder.set_metadata("trace", hex.as_bytes(), false);
         let uuid = format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]);
         builder.set_metadata("request", uuid.as_bytes(), false);
@@ -107,6 +109,10 @@ pub(crate) fn footer(object: &Bytes) -> Result<(Trailer, Footer), FormatError> {
 
 pub(crate) fn slice(object: &Bytes, range: std::ops::Range<u64>) -> Bytes {
     if range.end <= object.len() as u64 { object.slice(range.start as usize..range.end as usize) } else { Bytes::new() }
+}
+
+pub(crate) fn page<'a>(object: &'a [u8], extent: &Extent) -> &'a [u8] {
+    object.get(extent.offset as usize..extent.range().end as usize).unwrap_or_default()
 }
 
 /// Opens whatever can be opened, in every way, and checks what it holds.
@@ -146,9 +152,11 @@ fn ask_filters(object: &Bytes, footer: &Footer) {
     for query in [
         FilterQuery::Contains { literal: b"GET /7 from 10.0.0.7".to_vec(), ignore_case: true },
         FilterQuery::MetadataEquals { name: "user".into(), value: b"User 7".to_vec() },
+        FilterQuery::MetadataEquals { name: "trace".into(), value: b"9e3779b97f4a7c15f39cc0605cedc835".to_vec() },
+        FilterQuery::FieldEquals { syntax: Syntax::Json, value: b"7".to_vec() },
     ] {
         let pages: HashMap<u32, _> = filters
-            .pages_needed(&query)
+            .pages_needed(&query, &BlockSet::all(footer.blocks.len()))
             .into_iter()
             .filter_map(|page| Some((page, filters.parse_page(page, &slice(object, filters.page_range(page))).ok()?)))
             .collect();
@@ -166,10 +174,9 @@ fn open_blocks(object: &Bytes, footer: &Footer) {
         let ends = decoder.line_ends(block, &slice(object, block.line_lengths.range()));
         assert!(ends.is_err() || ends.is_ok_and(|ends| ends.len() == rows && ends.is_sorted()));
         for frame in &block.frames {
-            let stored = slice(object, frame.extent.range());
-            let whole = decoder.frame(frame, &stored);
+            let whole = decoder.frame(block, frame, |extent| page(object, extent), usize::MAX);
             for len in [0, frame.extent.raw_len as usize / 3] {
-                match (&whole, decoder.frame_start(frame, &stored, len)) {
+                match (&whole, decoder.frame(block, frame, |extent| page(object, extent), len)) {
                     (Ok(whole), Ok(start)) => assert!(whole.starts_with(&start) && start.len() >= len),
                     (Ok(_), Err(error)) => panic!("a sound frame has no start: {error}"),
                     // Corruption after the start may go undetected.
@@ -178,13 +185,17 @@ fn open_blocks(object: &Bytes, footer: &Footer) {
             }
         }
         for column in &block.columns {
-            let found = decoder.column(block, column, &slice(object, column.extent.range()));
-            assert!(found.is_err() || found.is_ok_and(|found| found.len() == rows));
+            for some in [None, Some(&[0][..])] {
+                let found = decoder.column(block, column, page(object, &column.extent), some);
+                assert!(found.is_err() || found.is_ok_and(|found| found.len() == rows));
+            }
         }
         if let Ok(found) = decoder.block(block, &slice(object, block.range())) {
             let raw: usize = block.extents().map(|extent| extent.raw_len as usize).sum();
             let cells = rows * (block.columns.len() + 1);
-            assert!(found.heap_bytes() <= 4 * raw + 16 * cells + 4096, "{} bytes of {raw} and {cells} cells", found.heap_bytes());
+            // A page of metadata says how long its values are, up to the size of a block.
+            let values = BLOCK_LINE_BYTES * block.columns.len();
+            assert!(found.heap_bytes() <= 4 * raw + values + 16 * cells + 4096, "{} bytes of {raw} and {cells} cells", found.heap_bytes());
         }
     }
 }

@@ -389,6 +389,7 @@ mod tests {
             free_space_floor: 0,
             written_dirs: Vec::new(),
             objects_max: 10,
+            object_version: skald_block::FormatVersion::V4,
         };
         assert_eq!(seal_reason(&memtable, Duration::ZERO, &used, &settings), want);
     }

@@ -5,7 +5,7 @@ use crate::metrics::Metrics;
 use crate::settings::Settings;
 use crate::shared::{SealedMemtable, Shared};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use skald_block::{EncodeError, EncodedObject, MergeError, ObjectInfo, ObjectWriter, WriterOptions, merge_rows};
+use skald_block::{EncodeError, EncodedObject, FormatVersion, MergeError, ObjectInfo, ObjectWriter, WriterOptions, merge_rows};
 use skald_model::seam::{Seams, run_blocking, run_on_pool};
 use skald_model::{Backoff, Day, DiskId, Generation, Rows, TenantId, Timestamp};
 use skald_runtime::chain;
@@ -40,6 +40,7 @@ pub(crate) struct Flusher {
     metrics: Metrics,
     /// Bytes of memtable that one part of a replayed generation may hold.
     part_bytes_max: u64,
+    object_version: FormatVersion,
     flushed: Notify,
     /// See [`Flusher::unflushed_from`].
     unflushed_from: AtomicU64,
@@ -82,7 +83,18 @@ impl Flusher {
     ) -> Self {
         let part_bytes_max = PART_BYTES_MAX.min(settings.memory_budget / 2);
         let unflushed_from = AtomicU64::new(wal.next_generation().0);
-        Flusher { shared, wal, catalog, disk_id, seams, metrics, part_bytes_max, flushed: Notify::new(), unflushed_from }
+        Flusher {
+            shared,
+            wal,
+            catalog,
+            disk_id,
+            seams,
+            metrics,
+            part_bytes_max,
+            object_version: settings.object_version,
+            flushed: Notify::new(),
+            unflushed_from,
+        }
     }
 
     pub(crate) fn start(self: Arc<Self>) {
@@ -134,8 +146,8 @@ impl Flusher {
 
     async fn encode_object(&self, memtable: &Arc<Memtable>, tenant: TenantId, day: Day) -> Result<(ObjectName, EncodedObject), FlushError> {
         let name = ObjectName::incoming(TableId { tenant: tenant.clone(), day }, self.disk_id, memtable.at(), CLASS);
-        let (memtable, owner, disk_id) = (memtable.clone(), tenant.clone(), self.disk_id);
-        let encode = move || encode(&memtable, &owner, day, disk_id);
+        let (memtable, owner, disk_id, version) = (memtable.clone(), tenant.clone(), self.disk_id, self.object_version);
+        let encode = move || encode(&memtable, &owner, day, disk_id, version);
         let encoded = run_on_pool(self.seams.cpu.as_ref(), encode).await.map_err(|_| FlushError::Stopped)?;
         let (object, duplicates) = encoded.map_err(|source| FlushError::Encode { tenant, day, source })?;
         self.metrics.flush_duplicates.inc_by(duplicates);
@@ -205,7 +217,13 @@ impl Flusher {
 }
 
 /// Encodes one tenant's rows of one day. Also returns the number of duplicates dropped.
-fn encode(memtable: &Memtable, tenant: &TenantId, day: Day, disk: DiskId) -> Result<(EncodedObject, u64), EncodeFailure> {
+fn encode(
+    memtable: &Memtable,
+    tenant: &TenantId,
+    day: Day,
+    disk: DiskId,
+    version: FormatVersion,
+) -> Result<(EncodedObject, u64), EncodeFailure> {
     let at = memtable.at();
     let info = ObjectInfo {
         tenant: tenant.clone(),
@@ -216,7 +234,7 @@ fn encode(memtable: &Memtable, tenant: &TenantId, day: Day, disk: DiskId) -> Res
         part: at.part,
         replaces: Vec::new(),
     };
-    let writer = ObjectWriter::new(info, WriterOptions::default()).map_err(EncodeFailure::Write)?;
+    let writer = ObjectWriter::new(info, WriterOptions::quick(version)).map_err(EncodeFailure::Write)?;
     let mut writer = writer.opened_at(memtable.opened_at());
     let mut duplicates = 0;
     for stream in memtable.streams(tenant) {

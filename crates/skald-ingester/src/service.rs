@@ -431,7 +431,7 @@ mod tests {
 
     /// Waits for its first push.
     fn ingester(world: &SimWorld, cpu: Arc<dyn CpuPool>) -> Ingester {
-        let sizes = CacheSizes { footers: 1, pages: 1, parts: 0, indexes: 1 };
+        let sizes = CacheSizes { footers: 1, pages: 1, indexes: 1 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let opened = Catalog::open(Arc::new(MemoryStore::new()), world.clock.clone(), sizes, metrics).now_or_never();
         let (ingester, found) = Ingester::open(IngesterDependencies {

@@ -1,3 +1,4 @@
+use skald_block::FormatVersion;
 use skald_config::Config;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +18,7 @@ pub(crate) struct Settings {
     /// Directories whose disks must have room.
     pub(crate) written_dirs: Vec<PathBuf>,
     pub(crate) objects_max: u64,
+    pub(crate) object_version: FormatVersion,
 }
 
 impl Settings {
@@ -32,6 +34,7 @@ impl Settings {
             free_space_floor: config.storage.free_space_floor.0,
             written_dirs: vec![config.storage.data_dir.clone(), config.wal_dir(), config.objects_dir()],
             objects_max: OBJECTS_MAX,
+            object_version: FormatVersion::at_most(config.storage.object_version),
         }
     }
 }

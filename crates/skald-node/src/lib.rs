@@ -118,7 +118,7 @@ impl Site {
     /// Metrics of a catalogue, and the sizes of its caches.
     pub fn catalog_parts(&self) -> (CacheSizes, skald_store::Metrics) {
         let bytes = self.config.cache_bytes();
-        let sizes = CacheSizes { footers: bytes.footers, pages: bytes.filter_pages, parts: bytes.block_parts, indexes: bytes.indexes };
+        let sizes = CacheSizes { footers: bytes.footers, pages: bytes.filter_pages, indexes: bytes.indexes };
         (sizes, self.metrics.register(|registry| skald_store::Metrics::register(registry, sizes)))
     }
 
@@ -173,7 +173,11 @@ impl Site {
         let tier = objects.tier.clone()?;
         Some(Uploader::new(UploaderDependencies {
             seams: self.seams.clone(),
-            settings: UploadSettings { target_size: storage.upload_target_size.0, max_delay: storage.upload_max_delay },
+            settings: UploadSettings {
+                target_size: storage.upload_target_size.0,
+                max_delay: storage.upload_max_delay,
+                object_version: storage.object_version,
+            },
             tier,
             catalog: objects.catalog.clone(),
             disk_id: self.known_as,

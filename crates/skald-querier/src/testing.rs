@@ -89,12 +89,7 @@ impl World {
 
     /// Starts from an existing store.
     pub(crate) fn over(store: WatchedStore, config: Config, limits: Limits) -> Self {
-        Self::caching(0, store, config, limits)
-    }
-
-    /// With a cache of `parts` bytes for blocks. Other worlds have none, so that the store sees every read.
-    pub(crate) fn caching(parts: u64, store: WatchedStore, config: Config, limits: Limits) -> Self {
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let store = Arc::new(store);
         let clock = skald_testkit::SimClock::new(Timestamp(0));

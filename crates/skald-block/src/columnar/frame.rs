@@ -3,10 +3,10 @@
 use super::ids::StoredIds;
 use super::piece::{Body, Piece};
 use super::shape::{Shapes, Span};
-use super::{COLUMNS_MAX, END, WORDS_MAX, unpacked_max};
+use super::{COLUMNS_MAX, END, FieldPage, SLOT, WORDS_MAX, unpacked_max};
 use crate::extent::Unpacker;
 use crate::wire::Reader;
-use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry, PartBytes};
+use crate::{BLOCK_LINE_BYTES, Extent, FormatError, FrameEntry};
 use std::rc::Rc;
 
 /// The lines of a columnar frame. Row numbers are relative to the frame.
@@ -19,6 +19,9 @@ pub struct ColumnarFrame<'a> {
     /// The shape of each row.
     pub(super) rows: Vec<u16>,
     pub(super) columns: Vec<Column<'a>>,
+    pub(super) has_pages: bool,
+    /// Bytes that the pages that are not open yet may decompress to.
+    room: usize,
 }
 
 pub(super) struct Column<'a> {
@@ -37,27 +40,81 @@ pub(super) struct Column<'a> {
 enum Words<'a> {
     Open(Span),
     Stored(Piece<'a>),
+    /// The whole column is in a page that has not been verified yet.
+    InPage(&'a Extent, &'a [u8]),
 }
 
 impl<'a> ColumnarFrame<'a> {
-    pub(crate) fn open(frame: &FrameEntry, stored: PartBytes<'a>, unpacker: &'a mut Unpacker) -> Result<Self, FormatError> {
+    /// `stored` gives the bytes of the frame and of its pages. Those of a page are not looked at until its values are needed.
+    pub(crate) fn open(
+        frame: &FrameEntry,
+        fields: &'a [FieldPage],
+        stored: impl Fn(&Extent) -> &'a [u8],
+        unpacker: &'a mut Unpacker,
+    ) -> Result<Self, FormatError> {
         let extent = frame.extent;
-        let stored = extent.verified(stored)?;
+        let reader = extent.reader(extent.verified(stored(&extent))?);
         if extent.raw_len as usize > BLOCK_LINE_BYTES {
             return Err(extent.malformed("it has too many bytes for columns"));
         }
-        let mut body = Body { reader: extent.reader(stored), room: unpacked_max(extent.raw_len as usize) };
+        let mut body = Body { reader, room: unpacked_max(extent.raw_len as usize) };
         let texts = body.head()?.open(&extent, unpacker)?.into_owned();
         let mut head = extent.reader(&texts);
         let shapes = Shapes::take(&mut head, &texts)?;
         let rows = StoredIds::take(shapes.list.len(), &mut head, &mut body)?.open(frame.rows as usize, &extent, unpacker)?;
-        let columns = (0..head.at_most(COLUMNS_MAX, "it has too many columns")?).map(|_| Column::take(&mut head, texts.len(), &mut body));
-        let columns = columns.collect::<Result<_, _>>()?;
+        let mut columns: Vec<_> = fields.iter().map(|field| Column::new(Words::InPage(&field.extent, stored(&field.extent)))).collect();
+        for _ in 0..head.at_most(COLUMNS_MAX.saturating_sub(fields.len()), "it has too many columns")? {
+            columns.push(Column::take(&mut head, texts.len(), &mut body)?);
+        }
         head.finish()?;
         body.reader.finish()?;
-        let mut frame = ColumnarFrame { extent, unpacker, texts, shapes: Rc::new(shapes), rows, columns };
+        let mut frame = ColumnarFrame {
+            extent,
+            unpacker,
+            texts,
+            shapes: Rc::new(shapes),
+            rows,
+            columns,
+            has_pages: !fields.is_empty(),
+            room: body.room,
+        };
         frame.count_values().ok_or_else(|| extent.malformed("shapes do not fit their columns"))?;
         Ok(frame)
+    }
+
+    /// A frame whose lines are the values of one verified page.
+    pub(super) fn of_column(
+        extent: Extent,
+        page: Reader<'a>,
+        rows: usize,
+        room: usize,
+        unpacker: &'a mut Unpacker,
+    ) -> Result<Self, FormatError> {
+        let (texts, mut shapes) = (vec![SLOT], Shapes::default());
+        shapes.push(None, &texts, 0..1);
+        let mut frame = ColumnarFrame {
+            extent,
+            unpacker,
+            texts,
+            shapes: Rc::new(shapes),
+            rows: vec![0; rows],
+            columns: Vec::new(),
+            has_pages: true,
+            room,
+        };
+        frame.columns = vec![Column { len: rows, ..frame.open_page(&extent, page)? }];
+        Ok(frame)
+    }
+
+    fn open_page(&mut self, extent: &Extent, page: Reader<'a>) -> Result<Column<'a>, FormatError> {
+        let (mut body, start) = (Body { reader: page, room: self.room }, self.texts.len());
+        body.head()?.open_onto(&mut self.texts, extent, self.unpacker)?;
+        let mut head = extent.reader(&self.texts[start..]);
+        let column = Column::take(&mut head, self.texts.len(), &mut body)?;
+        head.finish()?;
+        body.reader.finish()?;
+        self.room = body.room;
+        Ok(column)
     }
 
     /// Computes each column's length from the rows' shapes.
@@ -78,6 +135,11 @@ impl<'a> ColumnarFrame<'a> {
         let piece = match self.columns[column].text {
             Words::Open(text) => return Ok(text),
             Words::Stored(piece) => piece,
+            Words::InPage(extent, stored) => {
+                let opened = self.open_page(extent, extent.reader(extent.verified(stored)?))?;
+                self.columns[column] = Column { len: self.columns[column].len, ..opened };
+                return self.load_text(column);
+            }
         };
         let start = self.texts.len();
         piece.open_onto(&mut self.texts, &self.extent, self.unpacker)?;
@@ -114,12 +176,17 @@ impl<'a> ColumnarFrame<'a> {
 }
 
 impl<'a> Column<'a> {
+    fn new(text: Words<'a>) -> Self {
+        Column { len: 0, text, stored_ids: StoredIds::default(), numbers: Piece::default(), words: Vec::new(), ids: Vec::new() }
+    }
+
+    /// `head_len` is where the head ends in the frame's texts.
     fn take(head: &mut Reader<'_>, head_len: usize, body: &mut Body<'a>) -> Result<Self, FormatError> {
         let words = head.at_most(WORDS_MAX, "a column has too many words")?;
         let (len, end) = (head.bytes()?.len(), head_len - head.rest().len());
         let text = if len > 0 { Words::Open(Span::of(end - len..end)) } else { Words::Stored(body.piece(head)?) };
         let stored_ids = StoredIds::take(words, head, body)?;
-        Ok(Column { len: 0, text, stored_ids, numbers: body.piece(head)?, words: Vec::new(), ids: Vec::new() })
+        Ok(Column { stored_ids, numbers: body.piece(head)?, ..Column::new(text) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Encodes the shape id of each row and the word id of each column value.
 
-use super::numbers::{BitWriter, load};
 use super::piece::{Body, Piece, PieceWriter};
+use crate::bits::{BitWriter, load};
 use crate::extent::Unpacker;
 use crate::wire::Reader;
 use crate::{Extent, FormatError};
@@ -12,9 +12,11 @@ pub(super) fn put(out: &mut PieceWriter<'_>, ids: &[u32], words: usize) {
         return;
     }
     let packed = |width| {
-        let mut bits = BitWriter::default();
+        let mut packed = Vec::with_capacity(ids.len() * width as usize / 8 + 1);
+        let mut bits = BitWriter::onto(&mut packed);
         ids.iter().for_each(|id| bits.put(u64::from(*id), width));
-        bits.finish()
+        bits.finish();
+        packed
     };
     let narrowest = (words - 1).ilog2() + 1;
     let even = narrowest.next_power_of_two();
@@ -39,7 +41,7 @@ fn escaped(ids: &[u32]) -> Vec<u8> {
 }
 
 /// Word numbers as they are stored.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct StoredIds<'a> {
     pub(super) words: usize,
     width: u8,

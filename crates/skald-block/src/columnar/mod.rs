@@ -1,4 +1,4 @@
-//! Lines stored as columns: the codec of frames in merged objects.
+//! Lines and metadata stored as columns.
 //!
 //! A line is a **shape** (its static text with *slots*) plus a value for each slot. In JSON and logfmt the slots are field values; in other
 //! text they are the tokens that contain a digit or a slash. Values of the same field, or after the same text, form a **column**: a dictionary of
@@ -6,13 +6,15 @@
 //! stored as numbers.
 //!
 //! Shapes and words are much smaller than the text. [`ColumnarFrame`] searches them instead of the lines, and assembles only the requested
-//! rows or fields. The byte layout is in `docs/formats/columnar-lines.md`.
+//! rows or fields. The column of a frequent field, and that of each metadata name, is a **page** that can be read alone. The byte layout is in `docs/formats/columnar-lines.md`.
 
 mod dictionary;
 mod encode;
+mod field;
 mod frame;
 mod ids;
 mod literals;
+mod metadata;
 mod numbers;
 mod pattern;
 mod piece;
@@ -21,18 +23,22 @@ mod ranges;
 mod render;
 mod search;
 mod shape;
+mod slots;
 mod split;
 mod syntax;
 #[cfg(test)]
 mod tests;
 mod writer;
 
+pub(crate) use field::{FIELD_PAGES_MAX, FieldValues};
+pub use field::{FieldName, FieldPage};
 pub use frame::ColumnarFrame;
+pub(crate) use metadata::MetadataPage;
 pub use project::{FieldChoice, Projection};
 pub use ranges::FieldRanges;
 pub use render::Text;
 pub use syntax::Syntax;
-pub(crate) use writer::ColumnarWriter;
+pub(crate) use writer::{ColumnarLines, ColumnarWriter};
 
 /// Bytes from this value up are markers. They never occur in UTF-8; lines that contain one make the frame fall back to text.
 const MARKER_MIN: u8 = 0xFB;
@@ -55,4 +61,14 @@ const WORDS_MAX: usize = 1 << 16;
 /// Maximum decompressed size of a frame's head and pieces together.
 fn unpacked_max(line_bytes: usize) -> usize {
     2 * line_bytes + 1024
+}
+
+fn has_marker(text: &[u8]) -> bool {
+    text.iter().fold(0, |max, byte| max.max(*byte)) >= MARKER_MIN
+}
+
+/// The texts that end at `ends`.
+fn cut<'a>(bytes: &'a [u8], ends: &[u32]) -> impl ExactSizeIterator<Item = &'a [u8]> {
+    let mut start = 0;
+    ends.iter().map(move |end| &bytes[std::mem::replace(&mut start, *end) as usize..*end as usize])
 }

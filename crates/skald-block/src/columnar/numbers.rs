@@ -1,10 +1,11 @@
 //! Encodes sequences of numbers below 2^54, choosing the shortest code for each.
 
 use crate::FormatError;
+use crate::bits::{BitWriter, WIDTH_MAX, load};
 use crate::wire::{Reader, put_bytes, put_varint};
 
-/// The widest value that an 8-byte load covers at any bit offset.
-const WIDTH_MAX: u32 = 56;
+/// If the steps between this many numbers are nearly as wide as the numbers, no steps are tried for the rest.
+const RANDOM_AFTER: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Code {
@@ -33,6 +34,13 @@ impl Coding {
         let fixed = Coding { code: Code::Fixed, width: bit_len(max - base), base };
         let stepped = Coding { code: if numbers.is_sorted() { Code::Rising } else { Code::Steps }, width: 0, base: numbers[0] };
         let mut by_len = [0usize; 65];
+        // Most sequences are random, which their start shows.
+        let start = &numbers[..numbers.len().min(RANDOM_AFTER)];
+        if start.len() < numbers.len()
+            && stepped.steps(start).map(bit_len).sum::<u32>() + 2 * RANDOM_AFTER as u32 > RANDOM_AFTER as u32 * fixed.width
+        {
+            return (fixed, numbers.len() * fixed.width as usize);
+        }
         stepped.steps(numbers).for_each(|step| by_len[bit_len(step) as usize] += 1);
         let lens = || (0..=fixed.width + 1).filter(|len| by_len[*len as usize] > 0);
         let bits = |width| lens().map(|len| by_len[len as usize] * step_bits(len, width)).sum::<usize>();
@@ -64,17 +72,20 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
     let (coding @ Coding { code, width, base }, _) = Coding::best(numbers);
     out.push((code as u8) << 6 | width as u8);
     put_varint(out, base);
-    let mut bits = BitWriter::default();
     if code == Code::Fixed {
+        let mut bits = BitWriter::onto(out);
         numbers.iter().for_each(|number| bits.put(number - base, width));
-        return out.extend(bits.finish());
+        return bits.finish();
     }
+    let mut steps = Vec::new();
+    let mut bits = BitWriter::onto(&mut steps);
     for step in coding.steps(numbers) {
         let beyond = bit_len(step).saturating_sub(width);
         bits.put(1 << beyond, beyond + 1);
         bits.put(step, width + beyond.saturating_sub(1));
     }
-    put_bytes(out, &bits.finish());
+    bits.finish();
+    put_bytes(out, &steps);
 }
 
 /// A sequence as it is stored.
@@ -112,47 +123,6 @@ impl<'a> Sequence<'a> {
             read = place + 1;
             number
         }));
-    }
-}
-
-/// Reads `width` bits at offset `bit`. Bits past the end are zero.
-#[inline]
-pub(super) fn load(bytes: &[u8], bit: usize, width: u32) -> u64 {
-    let word = match bytes.get(bit / 8..bit / 8 + 8) {
-        Some(eight) => u64::from_le_bytes(eight.try_into().expect("eight bytes")),
-        None => load_last(bytes, bit / 8),
-    };
-    word >> (bit % 8) & ((1 << width) - 1)
-}
-
-#[cold]
-fn load_last(bytes: &[u8], at: usize) -> u64 {
-    bytes.get(at..).unwrap_or_default().iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte))
-}
-
-/// Writes bits, the lowest first.
-#[derive(Default)]
-pub(super) struct BitWriter {
-    out: Vec<u8>,
-    buffer: u128,
-    filled: u32,
-}
-
-impl BitWriter {
-    /// Appends the lowest `width` bits of `number`.
-    pub(super) fn put(&mut self, number: u64, width: u32) {
-        self.buffer |= u128::from(number & ((1 << width) - 1)) << self.filled;
-        self.filled += width;
-        if self.filled >= 64 {
-            self.out.extend_from_slice(&(self.buffer as u64).to_le_bytes());
-            self.buffer >>= 64;
-            self.filled -= 64;
-        }
-    }
-
-    pub(super) fn finish(mut self) -> Vec<u8> {
-        self.out.extend_from_slice(&self.buffer.to_le_bytes()[..self.filled.div_ceil(8) as usize]);
-        self.out
     }
 }
 

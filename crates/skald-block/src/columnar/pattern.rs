@@ -6,22 +6,49 @@ use super::{DECIMAL, LOWER_HEX, MARKER_MIN, UPPER_HEX};
 const DECIMAL_DIGITS_MAX: usize = 16;
 const HEX_DIGITS_MAX: usize = 8;
 /// A shorter run of hex digits is more likely a word than an id.
-const HEX_RUN_MIN: usize = 6;
+pub(super) const HEX_RUN_MIN: usize = 6;
+/// A run of this length is an id without doubt.
+pub(super) const ID_RUN_MIN: usize = 16;
 
-/// Appends `value` with a hole for each decimal digit.
+/// Sets `out` to `value` with a hole for each decimal digit.
 pub(super) fn mask_decimal(out: &mut Vec<u8>, value: &[u8]) {
+    out.clear();
     out.extend(value.iter().map(|byte| if byte.is_ascii_digit() { DECIMAL } else { *byte }));
 }
 
-/// Turns ids and UUIDs into hex holes, in a pattern that already has decimal holes.
-pub(super) fn mask_hex(pattern: &mut [u8]) {
+/// Turns runs of at least `run_min` hex digits and dashes into hex holes, in a pattern with decimal holes. Returns whether there were any.
+pub(super) fn mask_hex(pattern: &mut [u8], run_min: usize) -> bool {
+    let mut has_changed = false;
     for (hole, letters) in [(LOWER_HEX, b'a'..=b'f'), (UPPER_HEX, b'A'..=b'F')] {
-        for run in pattern.split_mut(|byte| !matches!(*byte, DECIMAL | b'-') && !letters.contains(byte)) {
-            if run.len() >= HEX_RUN_MIN && run.contains(&DECIMAL) && run.iter().any(u8::is_ascii_alphabetic) {
-                run.iter_mut().filter(|byte| **byte != b'-').for_each(|byte| *byte = hole);
+        let is_in_run = |byte: &u8| matches!(*byte, DECIMAL | b'-') | letters.contains(byte);
+        let mut start = 0;
+        // Looking from the far end, most text is passed over quickly.
+        while let Some(first) = pattern.get(start..start + run_min) {
+            if let Some(other) = first.iter().rposition(|byte| !is_in_run(byte)) {
+                start += other + 1;
+                continue;
             }
+            let len = pattern[start..].iter().take_while(|byte| is_in_run(byte)).count();
+            let run = &mut pattern[start..start + len];
+            if run.contains(&DECIMAL) && run.iter().any(u8::is_ascii_alphabetic) {
+                run.iter_mut().for_each(|byte| *byte = if *byte == b'-' { b'-' } else { hole });
+                has_changed = true;
+            }
+            start += len;
         }
     }
+    has_changed
+}
+
+/// Whether numbers in the holes of `pattern` can give `value`.
+#[inline]
+pub(super) fn fits(pattern: &[u8], value: &[u8]) -> bool {
+    // Without branches, so that it vectorises.
+    let fits = |(hole, byte): (&u8, &u8)| {
+        let is_letter = |of: u8, first: u8| (*hole == of) & (byte.wrapping_sub(first) < 6);
+        (hole == byte) | (*hole >= MARKER_MIN) & byte.is_ascii_digit() | is_letter(LOWER_HEX, b'a') | is_letter(UPPER_HEX, b'A')
+    };
+    pattern.len() == value.len() && pattern.iter().zip(value).fold(true, |all, pair| all & fits(pair))
 }
 
 /// The holes of a pattern that one number fills.
@@ -50,11 +77,20 @@ pub(super) fn holes(pattern: &[u8]) -> impl Iterator<Item = Holes> {
 }
 
 impl Holes {
-    /// Extracts the number in these holes from `value`.
-    pub(super) fn read(&self, value: &[u8]) -> u64 {
-        let radix = if self.kind == DECIMAL { 10 } else { 16 };
-        let digit = |byte: u8| u64::from((byte & 15) + 9 * (byte >> 6));
-        self.places[..self.len].iter().rev().fold(0, |number, at| number * radix + digit(value[*at as usize]))
+    /// Sets `out` to the number in these holes of each value.
+    pub(super) fn read<'a>(&self, values: impl Iterator<Item = &'a [u8]>, out: &mut Vec<u64>) {
+        let places = &self.places[..self.len];
+        let digits = |value: &'a [u8]| places.iter().rev().map(move |at| value[*at as usize]);
+        out.clear();
+        if self.kind == DECIMAL {
+            out.extend(values.map(|value| digits(value).fold(0, |number, digit| number * 10 + u64::from(digit & 15))));
+        } else if let [last, .., first] = *places
+            && (self.len, last) == (HEX_DIGITS_MAX, first + 7)
+        {
+            out.extend(values.map(|value| hex_number(value[first as usize..].first_chunk().expect("a value is as long as its pattern"))));
+        } else {
+            out.extend(values.map(|value| digits(value).fold(0, |number, digit| number << 4 | u64::from((digit & 15) + 9 * (digit >> 6)))));
+        }
     }
 
     /// Writes a number into each copy of the pattern. The copies are contiguous and `len` bytes each.
@@ -119,6 +155,17 @@ fn decimal_digits(number: u64) -> u64 {
     four(number as u32 % 10_000) | four(number as u32 / 10_000) << 32
 }
 
+/// The number that eight hex digits stand for.
+#[inline]
+fn hex_number(digits: &[u8; 8]) -> u64 {
+    let digits = u64::from_be_bytes(*digits);
+    let mut number = (digits & (EACH_BYTE * 15)) + 9 * (digits >> 6 & EACH_BYTE);
+    for (shift, mask) in [(4, 0x00ff_00ff_00ff_00ff), (8, 0x0000_ffff_0000_ffff), (16, 0xffff_ffff)] {
+        number = (number | number >> shift) & mask;
+    }
+    number
+}
+
 /// Like `decimal_digits`, in hex. `ten` is the digit after 9.
 #[inline]
 fn hex_digits(number: u32, ten: u8) -> u64 {
@@ -149,8 +196,14 @@ mod tests {
         let numbers = |value: &str| {
             let mut pattern = Vec::new();
             mask_decimal(&mut pattern, value.as_bytes());
-            mask_hex(&mut pattern);
-            holes(&pattern).map(|holes| holes.read(value.as_bytes())).collect::<Vec<_>>()
+            mask_hex(&mut pattern, HEX_RUN_MIN);
+            assert!(fits(&pattern, value.as_bytes()) && !fits(&pattern, value.replace('0', "g").as_bytes()));
+            let read = |holes: Holes| {
+                let mut number = Vec::new();
+                holes.read(std::iter::once(value.as_bytes()), &mut number);
+                number[0]
+            };
+            holes(&pattern).map(read).collect::<Vec<_>>()
         };
         assert_eq!(numbers("12:30:59.250 from 10.0.0.17"), [100_017, 123_059_250]);
         assert_eq!(numbers("id=00c0ffee12 facade"), [0xc0ff_ee12, 0]);

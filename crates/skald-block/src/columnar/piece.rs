@@ -1,4 +1,4 @@
-//! A frame is a head, which every reader decompresses, and pieces, which are opened one by one.
+//! A frame or page is a head, which every reader decompresses, and pieces, which are opened one by one.
 
 use crate::extent::{Packer, Unpacker};
 use crate::wire::{Reader, put_varint};
@@ -12,16 +12,27 @@ const COMPRESSED_MIN: usize = 48;
 pub(super) struct PieceWriter<'a> {
     pub(super) packer: &'a mut Packer,
     pub(super) head: Vec<u8>,
-    pub(super) body: Vec<u8>,
+    body: Vec<u8>,
     /// Bytes of all pieces before compression.
     pub(super) raw_len: usize,
 }
 
-impl PieceWriter<'_> {
+impl<'a> PieceWriter<'a> {
+    pub(super) fn new(packer: &'a mut Packer) -> Self {
+        PieceWriter { packer, head: Vec::new(), body: Vec::new(), raw_len: 0 }
+    }
+
     /// Compresses `raw` if that is worthwhile.
     pub(super) fn pack(&mut self, raw: &[u8]) -> Vec<u8> {
         let compressed = (raw.len() >= COMPRESSED_MIN).then(|| self.packer.compress(raw).ok().flatten());
         compressed.flatten().unwrap_or(raw).to_vec()
+    }
+
+    /// Finishes a page or frame: the head as a piece, then the body.
+    pub(super) fn take_page(&mut self) -> Vec<u8> {
+        let (head, body) = (std::mem::take(&mut self.head), std::mem::take(&mut self.body));
+        self.put(&head);
+        [std::mem::take(&mut self.head), std::mem::take(&mut self.body), body].concat()
     }
 
     pub(super) fn put(&mut self, raw: &[u8]) {

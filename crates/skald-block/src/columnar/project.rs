@@ -5,7 +5,7 @@
 
 use super::frame::counts;
 use super::render::is_pattern;
-use super::shape::Shapes;
+use super::shape::{Shape, Shapes};
 use super::{COLUMNS_MAX, ColumnarFrame, SLOT, Syntax, Text};
 use crate::FormatError;
 use std::ops::Range;
@@ -30,13 +30,14 @@ pub struct Projection {
 }
 
 impl ColumnarFrame<'_> {
-    /// Reads only the chosen fields of `rows`. `None` if no line can be reduced.
+    /// Reads only the chosen fields of `rows`, and no page of another field. `None` if no line can be reduced, and the frame has no pages.
     ///
     /// # Errors
     /// If the frame is corrupt.
     pub fn project(&mut self, choice: &dyn FieldChoice, rows: Range<usize>) -> Result<Option<Projection>, FormatError> {
         let used = counts(&self.rows[rows.clone()], self.shapes.list.len());
-        if !self.shapes.list.iter().zip(&used).any(|(shape, rows)| *rows > 0 && shape.syntax.is_some_and(|syntax| choice.reduces(syntax))) {
+        let is_reduced = |(shape, rows): (&Shape, &u32)| *rows > 0 && shape.syntax.is_some_and(|syntax| choice.reduces(syntax));
+        if !self.has_pages && !self.shapes.list.iter().zip(&used).any(is_reduced) {
             return Ok(None);
         }
         let view = self.view(choice, &used);
@@ -172,39 +173,42 @@ struct Reduced {
     slots: Vec<usize>,
 }
 
-/// Reduces a shape to the chosen fields. `None` if the result is no shorter.
+/// Reduces a shape to the chosen fields and the objects around them. `None` if that is all of it.
 ///
-/// Each nested field gets its own enclosing objects, as in `{"a":{"b":1},"a":{"c":2}}`. A logfmt line starts with a space so that it is
-/// never empty.
+/// A logfmt line starts with a space so that it is never empty.
 fn reduce(syntax: Syntax, shape: &[u8], choice: &dyn FieldChoice) -> Option<Reduced> {
     let count = |text: &[u8]| memchr::memchr_iter(SLOT, text).count();
     let (mut text, mut slots) = (vec![if syntax == Syntax::Json { b'{' } else { b' ' }], Vec::new());
-    let (mut passed, mut place) = (0, 0);
+    let (mut passed, mut place, mut open) = (0, 0, Vec::new());
     syntax.fields(shape, |field| {
         let is_in_needed_object = || (1..field.path.len()).any(|depth| choice.needs(&field.path[..depth]));
-        if text.len() < shape.len() && choice.needs(field.path) && !is_in_needed_object() {
+        if choice.needs(field.path) && !is_in_needed_object() {
             let Range { start, end } = field.written;
             let first = place + count(&shape[passed..start]);
             (passed, place) = (end, first + count(&shape[start..end]));
             slots.extend(first..place);
-            put_field(&mut text, syntax, field.path, &shape[start..end]);
+            put_field(&mut text, syntax, &mut open, field.path, &shape[start..end]);
         }
     })?;
-    text.extend((syntax == Syntax::Json).then_some(b'}'));
+    text.extend(std::iter::repeat_n(b'}', open.len() + usize::from(syntax == Syntax::Json)));
     let is_shorter = text.len() < shape.len() && text.len() - slots.len() <= shape.len() - count(shape);
     (is_shorter && count(&text) == slots.len()).then_some(Reduced { text, slots })
 }
 
-fn put_field(out: &mut Vec<u8>, syntax: Syntax, path: &[&[u8]], value: &[u8]) {
-    let (between, open, close): (u8, &[u8], &[u8]) = match syntax {
+/// `open` has the keys of the objects that the last field is in. Keys are compared by place, since they may repeat.
+fn put_field<'a>(out: &mut Vec<u8>, syntax: Syntax, open: &mut Vec<&'a [u8]>, path: &[&'a [u8]], value: &[u8]) {
+    let (between, before, after): (u8, &[u8], &[u8]) = match syntax {
         Syntax::Json => (b',', b"\"", b"\":"),
         Syntax::Logfmt => (b' ', b"", b"="),
     };
+    let objects = &path[..path.len() - 1];
+    let shared = open.iter().zip(objects).take_while(|(one, two)| std::ptr::eq(**one, **two)).count();
+    out.extend(std::iter::repeat_n(b'}', open.len() - shared));
     out.extend((out.len() > 1).then_some(between));
-    for (depth, key) in path.iter().enumerate() {
+    for (depth, key) in path[shared..].iter().enumerate() {
         out.extend((depth > 0).then_some(b'{'));
-        [open, key, close].iter().for_each(|part| out.extend_from_slice(part));
+        [before, key, after].iter().for_each(|part| out.extend_from_slice(part));
     }
     out.extend_from_slice(value);
-    out.extend(std::iter::repeat_n(b'}', path.len() - 1));
+    objects.clone_into(open);
 }

@@ -1,7 +1,8 @@
 //! Min/max bounds of numeric fields. They are stored in the directory, so a block that they rule out is never fetched.
 
 use super::Syntax;
-use super::encode::Shape;
+use super::field::PATH_BYTES_MAX;
+use super::slots::Shape;
 use super::syntax::is_key_byte;
 use crate::FormatError;
 use crate::wire::{Reader, put_bytes, put_signed, put_varint};
@@ -14,7 +15,8 @@ const NAME_MAX: usize = 64;
 /// Integers with this many digits are exact as floats.
 const DIGITS_MAX: usize = 15;
 
-type Bounds = (i64, i64);
+/// Whole numbers that no value lies outside of.
+pub(crate) type Bounds = (i64, i64);
 
 /// Bounds of the fields whose values are all plain decimal numbers, in a block whose lines share one syntax.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,14 +36,13 @@ impl FieldRanges {
         self.fields.iter().map(|field| size_of_val(field) + field.0.len()).sum()
     }
 
-    pub(super) fn of(shapes: &[Shape<'_>], columns: &[Vec<&[u8]>]) -> Option<Self> {
+    pub(super) fn of(shapes: &[Shape], columns: &[Vec<&[u8]>]) -> Option<Self> {
         let syntax = shapes.first()?.syntax.filter(|syntax| shapes.iter().all(|shape| shape.syntax == Some(*syntax)))?;
-        let of_column = |values: &Vec<&[u8]>| values.iter().try_fold((i64::MAX, i64::MIN), |all, value| widen(Some(all), bounds(value)));
-        let of_columns: Vec<Option<Bounds>> = columns.iter().map(of_column).collect();
+        let of_columns: Vec<Option<Bounds>> = columns.iter().map(|values| bounds_of(values.iter().copied())).collect();
         let mut by_name = BTreeMap::new();
         for shape in shapes {
             let mut names = Vec::new();
-            syntax.fields(shape.text, |field| names.extend(field.slot.map(|_| label_name(field.path))))?;
+            syntax.fields(&shape.text, |field| names.extend(field.slot.map(|_| label_name(field.path))))?;
             for (name, column) in names.into_iter().zip(&shape.columns) {
                 let found = of_columns[usize::from(*column)];
                 by_name.entry(name?).and_modify(|all| *all = widen(*all, found)).or_insert(found);
@@ -69,6 +70,12 @@ impl FieldRanges {
     }
 }
 
+/// `None` unless there are values, and all are plain decimal numbers.
+pub(super) fn bounds_of<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<Bounds> {
+    let first = bounds(values.next()?)?;
+    values.try_fold(first, |all, value| widen(Some(all), bounds(value)))
+}
+
 fn widen(one: Option<Bounds>, two: Option<Bounds>) -> Option<Bounds> {
     one.zip(two).map(|(one, two)| (one.0.min(two.0), one.1.max(two.1)))
 }
@@ -88,7 +95,7 @@ fn bounds(value: &[u8]) -> Option<Bounds> {
 
 /// The label name that queries give a field. `None` for unusual keys, whose label could collide with any other field's.
 fn label_name(path: &[&[u8]]) -> Option<Box<str>> {
-    let joined = path.join(&b'_');
+    let joined = (path.iter().map(|key| key.len()).sum::<usize>() <= PATH_BYTES_MAX).then(|| path.join(&b'_'))?;
     let is_plain = path.iter().all(|key| !key.is_empty()) && joined.iter().all(|byte| is_key_byte(*byte)) && !joined[0].is_ascii_digit();
     is_plain.then(|| joined.iter().map(|byte| if byte.is_ascii_alphanumeric() { char::from(*byte) } else { '_' }).collect())
 }

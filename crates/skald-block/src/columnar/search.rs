@@ -60,7 +60,9 @@ impl ColumnarFrame<'_> {
                 *left -= 1;
                 Ok(self.search_literal(literal, *ignore_case)?.map(|rows| rows.into_iter().map(|row| row != Match::No).collect()))
             }
-            FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => Ok(None),
+            FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } | FilterQuery::FieldEquals { .. } => {
+                Ok(None)
+            }
         }
     }
 
@@ -105,7 +107,7 @@ fn is_short(query: &FilterQuery) -> bool {
         FilterQuery::And(all) => all.iter().all(is_short),
         FilterQuery::Or(any) => any.iter().any(is_short),
         FilterQuery::Contains { literal, .. } => literal.len() < 4,
-        FilterQuery::MetadataEquals { .. } => true,
+        FilterQuery::MetadataEquals { .. } | FilterQuery::FieldEquals { .. } => true,
     }
 }
 

@@ -41,14 +41,9 @@ pub(super) fn split(line: &[u8], slots: &mut Vec<Range<usize>>) -> Option<Syntax
     None
 }
 
-/// A hash for each slot of a shape: slots with equal hashes hold the same kind of value.
-pub(super) fn contexts(syntax: Option<Syntax>, shape: &[u8]) -> Vec<u64> {
+/// A hash for each slot of a text shape: slots with equal hashes hold the same kind of value.
+pub(super) fn contexts(shape: &[u8]) -> Vec<u64> {
     let mut contexts = Vec::new();
-    if let Some(syntax) = syntax {
-        let hash = |path: &[&[u8]]| path.iter().fold(0, |hash, key| xxh3_64_with_seed(key, hash));
-        syntax.fields(shape, |field| contexts.extend(field.slot.map(|_| hash(field.path))));
-        return contexts;
-    }
     let mut context = 1;
     for before in shape.split(|byte| *byte == super::SLOT) {
         // A word identifies the value after it. After bare punctuation, include the earlier context too.

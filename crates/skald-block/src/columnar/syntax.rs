@@ -10,7 +10,7 @@ use std::ops::Range;
 const DEPTH_MAX: usize = 16;
 
 /// A way to write fields in a line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Syntax {
     Json = 1,
     Logfmt = 2,
@@ -76,12 +76,29 @@ impl<'a> Scanner<'a> {
         self.pass_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n'))
     }
 
+    /// Eight bytes at a time: most strings are too short for `memchr`.
+    #[inline]
+    fn pass_to_quote_or_escape(&mut self) {
+        const ONES: u64 = 0x0101_0101_0101_0101;
+        while let Some(word) = self.text[self.at..].first_chunk().map(|word| u64::from_le_bytes(*word)) {
+            let equal = |byte: u8| (word ^ (ONES * u64::from(byte))).wrapping_sub(ONES) & !word & ONES << 7;
+            let found = equal(b'"') | equal(b'\\');
+            if found != 0 {
+                self.at += found.trailing_zeros() as usize / 8;
+                return;
+            }
+            self.at += 8;
+        }
+        self.pass_while(|byte| byte != b'"' && byte != b'\\');
+    }
+
     /// Consumes a quoted string and returns the range of its contents.
+    #[inline]
     fn quoted(&mut self, may_be_escaped: impl Fn(u8) -> bool) -> Option<Range<usize>> {
         self.pass(b'"')?;
         let start = self.at;
         loop {
-            self.pass_while(|byte| byte != b'"' && byte != b'\\');
+            self.pass_to_quote_or_escape();
             if self.pass(b'"').is_some() {
                 return Some(start..self.at - 1);
             }

@@ -17,19 +17,28 @@ fn packer() -> Packer {
     Packer::new(3).expect("a level")
 }
 
-/// Calls `check` with the lines as a columnar frame, even if text would be smaller.
-fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
-    let text = text_of(lines);
-    let bytes = encode::encode(&text.bytes, &text.ends, &mut packer()).expect("within the bounds").bytes;
-    let (stored_len, raw_len, crc) = (bytes.len() as u32, text.bytes.len() as u32, crc32fast::hash(&bytes));
-    let extent = Extent { part: ObjectSection::Lines { block: 0, frame: 0 }, offset: 0, stored_len, raw_len, codec: Codec::Columnar, crc };
+/// Calls `check` with the lines as a columnar frame, even if text would be smaller. Only the pages that `has_page` are there.
+fn with_pages<T>(lines: &[impl AsRef<[u8]>], has_page: impl Fn(&FieldName) -> bool, check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
+    let (text, mut out, part) = (text_of(lines), Vec::new(), ObjectSection::Lines { block: 0, frame: 0 });
+    let encoded = encode::encode(&text.bytes, &text.ends, &mut packer(), true).expect("within the bounds");
+    let extent = Extent { raw_len: text.bytes.len() as u32, codec: Codec::Columnar, ..Extent::append(&mut out, &encoded.frame, part) };
     let frame = FrameEntry { first_row: 0, rows: lines.len() as u32, line_start: 0, extent };
-    check(Decoder::new().columnar(&frame, &bytes).expect("just written"))
+    let page = |(name, page): (FieldName, Vec<u8>)| FieldPage { name: name.into(), extent: Extent::append(&mut out, &page, part) };
+    let fields: Vec<FieldPage> = encoded.pages.into_iter().map(page).collect();
+    let is_there = |extent: &Extent| fields.iter().all(|field| field.extent != *extent || has_page(&field.name));
+    let stored = |extent: &Extent| if is_there(extent) { &out[extent.offset as usize..extent.range().end as usize] } else { &[] };
+    check(Decoder::new().columnar(&frame, &fields, stored).expect("just written"))
 }
 
-fn appended(lines: &[impl AsRef<[u8]>]) -> Option<(FrameEntry, Option<FieldRanges>)> {
-    let text = text_of(lines);
-    ColumnarWriter::new().expect("a level").append(&mut Vec::new(), &mut packer(), &text.bytes, &text.ends, 0)
+fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
+    with_pages(lines, |_| true, check)
+}
+
+/// The stored bytes and the ranges, if the lines are stored as columns.
+fn appended(lines: &[impl AsRef<[u8]>]) -> Option<(usize, Option<FieldRanges>)> {
+    let (text, mut out) = (text_of(lines), Vec::new());
+    let ranges = ColumnarWriter::new(true).expect("a level").append(&mut out, &mut packer(), &text.bytes, &text.ends, 0)?.ranges;
+    Some((out.len(), ranges))
 }
 
 fn contains(literal: &[u8], ignore_case: bool) -> FilterQuery {
@@ -149,12 +158,36 @@ impl FieldChoice for Keys {
 fn a_projection_reads_the_chosen_columns_and_writes_each_line_once() {
     let mut lines = requests();
     lines.extend(["at=noon status=ok", "no fields", "{\"status\":"].map(str::to_owned));
-    with_frame(&lines, |mut frame| {
+    let has_page = |name: &FieldName| name.is_chosen(&Keys("status"));
+    with_pages(&lines, has_page, |mut frame| {
         let Projection { lines, ids } = frame.project(&Keys("status"), 0..1003).expect("sound").expect("there are fields");
         assert_eq!(lines, text_of([r#"{"http":{"status":200}}"#, r#"{"http":{"status":500}}"#, " status=ok", "no fields", "{\"status\":"]));
         assert_eq!((&ids[106..109], &ids[1000..]), (&[0, 1, 0][..], &[2, 3, 4][..]));
         assert_eq!(frame.columns.iter().filter(|column| !column.ids.is_empty()).count(), 2, "the status, and the rare values");
+        assert!(frame.all_lines().is_err(), "the other pages are not there");
     });
+}
+
+#[test]
+fn chosen_fields_keep_the_objects_around_them() {
+    let line = r#"{"a":{"n":1,"x":0,"b":{"n":2},"n":3},"x":0,"a":{"n":4},"n":{"deep":5}}"#;
+    let reduced = with_pages(&[line; 40], |name| name.is_chosen(&Keys("n")), |mut frame| frame.project(&Keys("n"), 0..40));
+    let want = r#"{"a":{"n":1,"b":{"n":2},"n":3},"a":{"n":4},"n":{"deep":5}}"#;
+    assert_eq!(reduced.expect("sound").expect("there are fields").lines, text_of([want]));
+}
+
+#[test]
+fn thousands_of_keys_long_keys_and_deep_nesting_get_few_pages() {
+    let many_keys = |row: usize| format!("{{{}}}", (0..3000).map(|key| format!(r#""k{}":{row}"#, key + row)).collect::<Vec<_>>().join(","));
+    let long_key =
+        format!(r#"{{"{}":{{{}}}}}"#, "k".repeat(50_000), (0..5000).map(|key| format!(r#""k{key}":1"#)).collect::<Vec<_>>().join(","));
+    let deep = format!("{}1{}", r#"{"a":"#.repeat(10_000), "}".repeat(10_000));
+    for (lines, pages) in [((0..20).map(many_keys).collect(), FIELD_PAGES_MAX), (vec![long_key; 4], 0), (vec![deep; 4], 0)] {
+        let text = text_of(&lines);
+        assert_eq!(encode::encode(&text.bytes, &text.ends, &mut packer(), true).expect("within the bounds").pages.len(), pages);
+        assert_eq!(with_frame(&lines, |mut frame| frame.all_lines()), Ok(text));
+    }
+    assert!(appended(&[format!(r#"{{"text":"{}"}}"#, "word ".repeat(220_000))]).is_none(), "a megabyte stays text");
 }
 
 #[test]
@@ -174,7 +207,7 @@ fn ranges_are_those_of_fields_whose_values_are_all_numbers() {
 #[test]
 fn lines_stay_text_where_columns_do_not_pay_or_cannot_hold_them() {
     let as_text = packer().compress(&text_of(requests()).bytes).expect("it compresses").expect("and gets smaller").len();
-    assert!((appended(&requests()).expect("columns pay").0.extent.stored_len as usize) < as_text * 2 / 3);
+    assert!(appended(&requests()).expect("columns pay").0 < as_text * 2 / 3);
     assert!(appended(&["one line"]).is_none());
     assert!(appended(&[""; 100]).is_none());
     assert!(appended(&[b"n=1 binary=\xff"; 100]).is_none());

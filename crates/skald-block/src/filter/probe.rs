@@ -1,9 +1,16 @@
-use super::build::FilterShape;
-use super::{GRAM, LONG_GRAM, gram_hash, is_long_gram_byte, long_gram_hash, pair_hashes};
-use crate::FormatError;
+//! Asks an object's filters.
+
+use super::ids::{IdSource, ids_in, is_id_byte};
+use super::shape::{BlockFilter, FilterShape};
+use super::{
+    BlockSet, GRAM, LONG_GRAM, VALUE_BYTES_MAX, gram_hash, is_long_gram_byte, long_gram_hash, pair_hashes, pair_seed, value_hashes,
+};
+use crate::{FormatError, ObjectSection, Syntax};
 use bytes::Bytes;
 use std::ops::Range;
 
+/// Maximum number of keys looked up per literal.
+const KEYS_PER_LITERAL: usize = 2;
 /// Maximum number of filter rows read per literal. More would barely improve selectivity.
 const ROWS_PER_LITERAL: usize = 48;
 
@@ -28,12 +35,21 @@ pub enum FilterQuery {
         /// Its value; an empty one passes every block.
         value: Vec<u8>,
     },
+    /// The parser of `syntax` finds a field with exactly this value, which is printable ASCII without space, quote or backslash.
+    FieldEquals { syntax: Syntax, value: Vec<u8> },
 }
 
 /// The filters of one object, without their pages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilterIndex {
     shape: FilterShape,
+    /// For each hash of a pair that some block uses, the blocks that do not.
+    with_fewer_hashes: Vec<BlockSet>,
+    with_keys: BlockSet,
+    with_long_ids: BlockSet,
+    with_few_id_grams: BlockSet,
+    /// The blocks whose field values are unknown: to `json`, and to `logfmt`.
+    without_values: [BlockSet; 2],
 }
 
 /// A filter page with a verified checksum.
@@ -47,13 +63,40 @@ impl FilterPage {
     }
 }
 
+/// A row of the filters in which a matching block must have its bit, unless it is `exempt`.
+struct RowTest<'a> {
+    row: Row,
+    exempt: Option<&'a BlockSet>,
+}
+
+#[derive(Clone, Copy)]
+enum Row {
+    Gram(u64),
+    Key(u32),
+}
+
 impl FilterIndex {
     pub(crate) fn new(shape: FilterShape) -> Self {
-        FilterIndex { shape }
+        let those = |test: &dyn Fn(BlockFilter) -> bool| {
+            BlockSet::of(shape.blocks.len(), (0..).zip(&shape.blocks).filter(|(_, block)| test(**block)).map(|(number, _)| number))
+        };
+        let most = shape.blocks.iter().map(|block| block.pair_hashes).max().unwrap_or(0);
+        FilterIndex {
+            with_fewer_hashes: (0..most).map(|hash| those(&|block| block.pair_hashes <= hash)).collect(),
+            with_keys: those(&|block| block.has(BlockFilter::KEYS)),
+            with_long_ids: those(&|block| block.has(BlockFilter::LONG_IDS)),
+            with_few_id_grams: those(&|block| block.has(BlockFilter::FEW_ID_GRAMS)),
+            without_values: [Syntax::Json, Syntax::Logfmt].map(|syntax| those(&|block| !block.has(BlockFilter::values_of(syntax)))),
+            shape,
+        }
     }
 
     pub(crate) fn shape(&self) -> &FilterShape {
         &self.shape
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        5 * self.shape.blocks.len() + 8 * self.shape.ids.page_ends.len()
     }
 
     /// Number of pages.
@@ -63,9 +106,7 @@ impl FilterIndex {
 
     /// A page's byte range in the object.
     pub fn page_range(&self, page: u32) -> Range<u64> {
-        let len = self.shape.page_len() as u64;
-        let start = self.shape.offset + u64::from(page) * len;
-        start..start + len
+        self.shape.page_range(page)
     }
 
     /// Verifies the stored bytes of a page.
@@ -73,177 +114,157 @@ impl FilterIndex {
     /// # Errors
     /// If the bytes are corrupt.
     pub fn parse_page(&self, page: u32, stored: &Bytes) -> Result<FilterPage, FormatError> {
-        let (part, offset) = (FilterShape::part(page), self.page_range(page).start);
-        let want = self.shape.page_len();
-        let found = stored.len();
-        let Some((rows, crc)) = stored.split_last_chunk::<4>().filter(|_| found == want) else {
-            return Err(FormatError::Length { part, offset, found: found as u64, want: want as u64 });
+        let (part, Range { start: offset, end }, found) = (ObjectSection::FilterPage(page), self.page_range(page), stored.len() as u64);
+        let Some((rows, crc)) = stored.split_last_chunk::<4>().filter(|_| found == end - offset) else {
+            return Err(FormatError::Length { part, offset, found, want: end - offset });
         };
         let (stored_crc, computed) = (u32::from_le_bytes(*crc), crc32fast::hash(rows));
         if stored_crc != computed {
             return Err(FormatError::Checksum { part, offset, stored: stored_crc, computed });
         }
-        Ok(FilterPage(stored.slice(..found - 4)))
+        // A copy, so that a cached page does not keep the whole read alive.
+        Ok(FilterPage(Bytes::copy_from_slice(rows)))
     }
 
-    /// The sorted pages that [`FilterIndex::matching_blocks`] needs. Empty if the filters cannot help with this query.
-    pub fn pages_needed(&self, query: &FilterQuery) -> Vec<u32> {
+    /// The sorted pages with which [`FilterIndex::matching_blocks`] can rule out some of the blocks `among`.
+    pub fn pages_needed(&self, query: &FilterQuery, among: &BlockSet) -> Vec<u32> {
         let mut pages = Vec::new();
-        self.collect_pages(query, &mut pages);
+        self.collect_pages(query, among, &mut pages);
         pages.sort_unstable();
         pages.dedup();
         pages
     }
 
-    fn collect_pages(&self, query: &FilterQuery, pages: &mut Vec<u32>) {
-        match query {
-            FilterQuery::And(all) | FilterQuery::Or(all) => all.iter().for_each(|one| self.collect_pages(one, pages)),
-            FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => {
-                pages.extend(self.hashes(query).into_iter().map(|hash| self.place(hash).0));
-            }
+    fn collect_pages(&self, query: &FilterQuery, among: &BlockSet, pages: &mut Vec<u32>) {
+        let (FilterQuery::And(members) | FilterQuery::Or(members)) = query else {
+            let can_rule_out = |test: &RowTest<'_>| !test.exempt.is_some_and(|exempt| among.is_within(exempt));
+            return pages.extend(self.tests(query).into_iter().filter(can_rule_out).filter_map(|test| self.page_of(test.row)));
+        };
+        // Where a field's value is known, the many ways of writing it add little.
+        let decides = |member: &&FilterQuery| {
+            let covers_all = |test: &RowTest<'_>| test.exempt.is_none_or(|exempt| !among.iter().any(|block| exempt.contains(block)));
+            matches!((query, member), (FilterQuery::And(_), FilterQuery::FieldEquals { .. }))
+                && self.tests(member).first().is_some_and(covers_all)
+        };
+        match members.iter().find(decides) {
+            Some(member) => self.collect_pages(member, among, pages),
+            None => members.iter().for_each(|member| self.collect_pages(member, among, pages)),
         }
     }
 
-    /// The blocks that may contain a matching row. A page missing from `pages` (because it is corrupt) rules nothing out.
+    /// The blocks that may contain a matching row. A page missing from `pages` rules nothing out.
     pub fn matching_blocks<'p>(&self, query: &FilterQuery, pages: &dyn Fn(u32) -> Option<&'p FilterPage>) -> BlockSet {
-        let blocks = self.shape.blocks as usize;
+        let blocks = self.shape.blocks.len();
+        let mut found = if matches!(query, FilterQuery::Or(_)) { BlockSet::none(blocks) } else { BlockSet::all(blocks) };
         match query {
-            FilterQuery::And(all) => {
-                let sets = all.iter().map(|one| self.matching_blocks(one, pages));
-                sets.fold(BlockSet::all(blocks), |mut found, set| {
-                    found.combine(&set, |one, two| one & two);
-                    found
-                })
-            }
-            FilterQuery::Or(any) => {
-                let sets = any.iter().map(|one| self.matching_blocks(one, pages));
-                sets.fold(BlockSet::none(blocks), |mut found, set| {
-                    found.combine(&set, |one, two| one | two);
-                    found
-                })
-            }
-            FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } => self.matching_leaf(query, pages),
-        }
-    }
-
-    fn matching_leaf<'p>(&self, query: &FilterQuery, pages: &dyn Fn(u32) -> Option<&'p FilterPage>) -> BlockSet {
-        let blocks = self.shape.blocks as usize;
-        let mut found = BlockSet::all(blocks);
-        let is_pair = matches!(query, FilterQuery::MetadataEquals { .. });
-        for (number, hash) in self.hashes(query).into_iter().enumerate() {
-            let (page, row) = self.place(hash);
-            let Some(page) = pages(page) else { continue };
-            let before = is_pair.then(|| found.clone());
-            found.keep(&page.0, row * blocks);
-            if let Some(before) = before {
-                self.bring_back(&before, number, &mut found);
-            }
-            if found.is_empty() {
-                break;
+            FilterQuery::And(all) => all.iter().for_each(|one| found.combine(&self.matching_blocks(one, pages), |one, two| one & two)),
+            FilterQuery::Or(any) => any.iter().for_each(|one| found.combine(&self.matching_blocks(one, pages), |one, two| one | two)),
+            leaf => {
+                for RowTest { row, exempt } in self.tests(leaf) {
+                    let Some(mut passing) = self.blocks_in(row, pages) else { continue };
+                    exempt.into_iter().for_each(|exempt| passing.combine(exempt, |one, two| one | two));
+                    found.combine(&passing, |one, two| one & two);
+                    if found.is_empty() {
+                        break;
+                    }
+                }
             }
         }
         found
     }
 
-    /// Restores blocks with at most `number` hashes per metadata pair, because the next hash does not apply to them.
-    fn bring_back(&self, before: &BlockSet, number: usize, found: &mut BlockSet) {
-        let with_fewer = |block: &u32| usize::from(self.shape.pair_hashes[*block as usize]) <= number;
-        before.iter().filter(with_fewer).for_each(|block| found.words[block as usize / 64] |= 1 << (block % 64));
+    fn page_of(&self, row: Row) -> Option<u32> {
+        match row {
+            Row::Gram(hash) => Some((self.row_of(hash) / self.shape.page_rows()) as u32),
+            Row::Key(key) => self.has_id_table().then(|| self.shape.gram_pages() + self.shape.ids.place(key).0),
+        }
     }
 
-    /// The hashes that a block needs to match a leaf query. Empty if there is no constraint.
-    fn hashes(&self, query: &FilterQuery) -> Vec<u64> {
+    fn row_of(&self, hash: u64) -> usize {
+        (hash >> (64 - self.shape.width_log2)) as usize
+    }
+
+    fn has_id_table(&self) -> bool {
+        !self.shape.ids.page_ends.is_empty()
+    }
+
+    fn blocks_in<'p>(&self, row: Row, pages: &dyn Fn(u32) -> Option<&'p FilterPage>) -> Option<BlockSet> {
+        let (blocks, page) = (self.shape.blocks.len(), self.page_of(row).and_then(pages));
+        match (row, page) {
+            (Row::Gram(hash), _) => Some(BlockSet::of_bits(&page?.0, self.row_of(hash) % self.shape.page_rows() * blocks, blocks)),
+            (Row::Key(_), None) => Some(self.with_keys.clone()),
+            (Row::Key(key), Some(page)) => {
+                let first = self.shape.ids.place(key).1 * blocks as u64;
+                let cells = self.shape.ids.cells(&page.0).filter_map(|cell| cell.checked_sub(first));
+                Some(BlockSet::of(blocks, cells.take_while(|block| *block < blocks as u64).map(|block| block as u32)))
+            }
+        }
+    }
+
+    /// What a block must pass to match a query without members.
+    fn tests(&self, query: &FilterQuery) -> Vec<RowTest<'_>> {
         match query {
             FilterQuery::And(_) | FilterQuery::Or(_) => Vec::new(),
             FilterQuery::MetadataEquals { value, .. } if value.is_empty() => Vec::new(),
             FilterQuery::MetadataEquals { name, value } => {
-                let most = self.shape.pair_hashes.iter().max().map_or(0, |most| usize::from(*most));
-                pair_hashes(name, value, self.shape.version)[..most].to_vec()
+                let keys = self.keys(value, IdSource::Metadata, true, None);
+                let hashes = pair_hashes(pair_seed(name), value, self.shape.version).into_iter().zip(&self.with_fewer_hashes);
+                if keys.is_empty() {
+                    hashes.map(|(hash, exempt)| RowTest { row: Row::Gram(hash), exempt: Some(exempt) }).collect()
+                } else {
+                    keys
+                }
             }
-            FilterQuery::Contains { literal, ignore_case } => literal_hashes(&literal.to_ascii_lowercase(), *ignore_case),
+            FilterQuery::FieldEquals { value, .. } if value.len() > VALUE_BYTES_MAX => Vec::new(),
+            FilterQuery::FieldEquals { syntax, value } => {
+                let exempt = Some(&self.without_values[usize::from(*syntax == Syntax::Logfmt)]);
+                // An id ends with its value, so a short one is not part of a long one.
+                let mut tests: Vec<_> =
+                    [true, false].into_iter().flat_map(|is_long| self.keys(value, IdSource::Line, is_long, exempt)).collect();
+                if tests.is_empty() || !self.has_id_table() {
+                    tests = value_hashes(value).into_iter().flatten().map(|hash| RowTest { row: Row::Gram(hash), exempt }).collect();
+                }
+                tests
+            }
+            FilterQuery::Contains { literal, ignore_case } => {
+                let mut tests = self.keys(literal, IdSource::Line, true, None);
+                if tests.is_empty() || !self.has_id_table() {
+                    tests.extend(self.keys(literal, IdSource::Line, false, Some(&self.with_long_ids)));
+                    tests.extend(self.grams(&literal.to_ascii_lowercase(), *ignore_case));
+                }
+                tests
+            }
         }
     }
 
-    /// Page, and row in the page, of a hash.
-    fn place(&self, hash: u64) -> (u32, usize) {
-        let row = (hash >> (64 - self.shape.width_log2)) as usize;
-        ((row / self.shape.page_rows()) as u32, row % self.shape.page_rows())
-    }
-}
-
-fn literal_hashes(lower: &[u8], ignore_case: bool) -> Vec<u64> {
-    let long = lower.windows(LONG_GRAM).filter(|gram| gram.iter().all(|byte| is_long_gram_byte(*byte)));
-    let long = long.map(|gram| long_gram_hash(gram.try_into().expect("a window of this length")));
-    let long: Vec<u64> = long.filter_map(|(hash, is_kept)| is_kept.then_some(hash)).collect();
-    // Case variants of k, s and non-ASCII letters can be entirely different bytes (the Kelvin sign, the long s).
-    let folds_away = |byte: &u8| ignore_case && (matches!(byte, b'k' | b's') || !byte.is_ascii());
-    let short = lower.windows(GRAM).filter(|gram| !gram.iter().any(folds_away));
-    let short: Vec<u64> = short.map(|gram| gram_hash(gram.try_into().expect("a window of this length"))).collect();
-    let mut hashes = thin_out(&long, ROWS_PER_LITERAL / 2);
-    hashes.extend(thin_out(&short, ROWS_PER_LITERAL - hashes.len()));
-    hashes
-}
-
-/// At most `max` of `hashes`, evenly spaced.
-fn thin_out(hashes: &[u64], max: usize) -> Vec<u64> {
-    let count = hashes.len().min(max);
-    (0..count).map(|i| hashes[i * hashes.len() / count]).collect()
-}
-
-/// A set of blocks of one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BlockSet {
-    words: Vec<u64>,
-}
-
-impl BlockSet {
-    /// The blocks `0..count`.
-    pub fn all(count: usize) -> Self {
-        let mut words = vec![u64::MAX; count / 64];
-        if !count.is_multiple_of(64) {
-            words.push((1 << (count % 64)) - 1);
+    /// Tests for some keys of the long, or the short, ids in `text`.
+    fn keys<'a>(&self, text: &[u8], source: IdSource, is_long: bool, exempt: Option<&'a BlockSet>) -> Vec<RowTest<'a>> {
+        let mut keys = Vec::new();
+        for id in ids_in(text).filter(|id| id.is_long == is_long && self.shape.version >= 4) {
+            id.each_key(text, source, |key| keys.push(key));
         }
-        BlockSet { words }
+        thin_out(&keys, KEYS_PER_LITERAL).map(|key| RowTest { row: Row::Key(key), exempt }).collect()
     }
 
-    fn none(count: usize) -> Self {
-        BlockSet { words: vec![0; count.div_ceil(64)] }
+    fn grams(&self, lower: &[u8], ignore_case: bool) -> Vec<RowTest<'_>> {
+        let long = lower.windows(LONG_GRAM).filter(|gram| gram.iter().all(|byte| is_long_gram_byte(*byte)));
+        let long = long.map(|gram| long_gram_hash(gram.try_into().expect("a window of this length")));
+        let long: Vec<u64> = long.filter_map(|(hash, is_kept)| is_kept.then_some(hash)).collect();
+        // Case variants of k, s and non-ASCII letters can be entirely different bytes (the Kelvin sign, the long s).
+        let folds_away = |byte: &u8| ignore_case && (matches!(byte, b'k' | b's') || !byte.is_ascii());
+        let short: Vec<&[u8]> = lower.windows(GRAM).filter(|gram| !gram.iter().any(folds_away)).collect();
+        let mut tests: Vec<_> = thin_out(&long, ROWS_PER_LITERAL / 2).map(|hash| RowTest { row: Row::Gram(hash), exempt: None }).collect();
+        tests.extend(thin_out(&short, ROWS_PER_LITERAL - tests.len()).map(|gram| {
+            let may_be_left_out = gram.iter().all(|byte| is_id_byte(*byte)) && gram.iter().any(u8::is_ascii_alphabetic);
+            let row = Row::Gram(gram_hash(gram.try_into().expect("a window of this length")));
+            RowTest { row, exempt: may_be_left_out.then_some(&self.with_few_id_grams) }
+        }));
+        tests
     }
+}
 
-    /// Whether a block is in the set.
-    pub fn contains(&self, block: u32) -> bool {
-        self.words.get(block as usize / 64).is_some_and(|word| word >> (block % 64) & 1 == 1)
-    }
-
-    /// Number of blocks.
-    pub fn len(&self) -> usize {
-        self.words.iter().map(|word| word.count_ones() as usize).sum()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.words.iter().all(|word| *word == 0)
-    }
-
-    /// Its blocks, ascending.
-    pub fn iter(&self) -> impl Iterator<Item = u32> {
-        let words = self.words.iter().zip((0..).step_by(64)).filter(|(word, _)| **word != 0);
-        words.flat_map(|(word, first)| {
-            let without_lowest = |left: &u64| Some(left & (left - 1)).filter(|left| *left != 0);
-            std::iter::successors(Some(*word), without_lowest).map(move |left| first + left.trailing_zeros())
-        })
-    }
-
-    fn combine(&mut self, other: &BlockSet, how: impl Fn(u64, u64) -> u64) {
-        self.words.iter_mut().zip(&other.words).for_each(|(one, two)| *one = how(*one, *two));
-    }
-
-    /// Intersects the set with the row at offset `bit` of `page`.
-    fn keep(&mut self, page: &[u8], bit: usize) {
-        for (i, word) in self.words.iter_mut().enumerate() {
-            let at = bit + 64 * i;
-            let mut bytes = [0; 16];
-            bytes.iter_mut().zip(page.iter().skip(at / 8).take(9)).for_each(|(to, from)| *to = *from);
-            *word &= (u128::from_le_bytes(bytes) >> (at % 8)) as u64;
-        }
-    }
+/// At most `max` of `all`, evenly spaced.
+fn thin_out<T: Copy>(all: &[T], max: usize) -> impl Iterator<Item = T> {
+    let count = all.len().min(max);
+    (0..count).map(move |i| all[i * all.len() / count])
 }

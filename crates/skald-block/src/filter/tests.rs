@@ -1,4 +1,6 @@
 use super::*;
+use crate::Syntax;
+use crate::columnar::FieldValues;
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::ColumnBuilder;
@@ -6,30 +8,28 @@ use std::collections::BTreeMap;
 
 /// Filters of blocks, each given as lines.
 fn build(blocks: &[Vec<Vec<u8>>]) -> (FilterIndex, Bytes) {
-    let mut builder = FilterBuilder::default();
+    let mut builder = FilterBuilder::new(4);
     for lines in blocks {
-        let ends: Vec<u32> = lines
-            .iter()
-            .scan(0, |end, line| {
-                *end += line.len() as u32;
-                Some(*end)
-            })
-            .collect();
-        builder.add_lines(&lines.concat(), &ends);
-        let mut column = ColumnBuilder::default();
+        let ends: Vec<u32> =
+            (1..=lines.len()).scan(0, |end, row| Some(*end + lines[row - 1].len() as u32).inspect(|next| *end = *next)).collect();
+        let (mut column, text) = (ColumnBuilder::default(), lines.concat());
         lines.iter().enumerate().for_each(|(row, line)| column.set(row, line));
-        let column = column.finish("copy".into(), false, lines.len());
-        builder.close_block(&[column], lines.concat().len());
+        let (columns, values) = (&[column.finish("copy".into(), false, lines.len())], FieldValues::of_lines(&text, &ends));
+        builder.add_block(&BlockContent { lines: &text, ends: &ends, columns, values: values.as_ref() });
     }
-    let mut out = Vec::new();
+    // The id table may take a share of the blocks, which would come first.
+    let mut out = vec![0; blocks.iter().flatten().map(Vec::len).sum()];
     let shape = builder.finish(&mut out);
     assert_eq!(shape.end(), out.len() as u64);
     (FilterIndex::new(shape), out.into())
 }
 
+fn pages_of(index: &FilterIndex, query: &FilterQuery) -> Vec<u32> {
+    index.pages_needed(query, &BlockSet::all(index.shape().blocks.len()))
+}
+
 fn probe(index: &FilterIndex, bytes: &Bytes, query: &FilterQuery) -> Vec<u32> {
-    let pages: BTreeMap<u32, FilterPage> = index
-        .pages_needed(query)
+    let pages: BTreeMap<u32, FilterPage> = pages_of(index, query)
         .into_iter()
         .map(|page| {
             let range = index.page_range(page);
@@ -105,13 +105,67 @@ fn a_page_that_is_missing_or_damaged_rules_nothing_out() {
     let (index, bytes) = build(&blocks(&["one two three", "four"]));
     let query = contains("absent text", false);
     assert_eq!(index.matching_blocks(&query, &|_| None).len(), 2);
-    let page = index.pages_needed(&query)[0];
+    let page = pages_of(&index, &query)[0];
     let range = index.page_range(page);
     let mut stored = bytes[range.start as usize..range.end as usize].to_vec();
     stored[3] ^= 1;
     let error = index.parse_page(page, &stored.into()).expect_err("a bit was flipped");
     assert!(matches!(error, crate::FormatError::Checksum { offset, .. } if offset == range.start));
     assert!(index.parse_page(page, &Bytes::new()).is_err());
+}
+
+fn id(number: u64) -> String {
+    format!("{:032x}", xxhash_rust::xxh3::xxh3_128(&number.to_le_bytes()))
+}
+
+fn field(value: &str) -> FilterQuery {
+    FilterQuery::FieldEquals { syntax: Syntax::Json, value: value.into() }
+}
+
+#[test]
+fn an_id_is_found_in_one_page_with_hardly_a_wrong_block() {
+    let line = |number| format!(r#"{{"msg":"some words that take room","trace":"{}"}}"#, id(number)).into_bytes();
+    let (index, bytes) = build(&(0..100).map(|block| (0..200).map(|row| line(200 * block + row)).collect()).collect::<Vec<_>>());
+    let mut wrong = 0;
+    for number in (0..20_000).step_by(100) {
+        let pair = FilterQuery::MetadataEquals { name: "copy".into(), value: line(number) };
+        for query in
+            [contains(&id(number), false), contains(&format!(":\"{}\"", id(number).to_uppercase()), true), field(&id(number)), pair]
+        {
+            let found = probe(&index, &bytes, &query);
+            assert!(found.contains(&(number as u32 / 200)) && pages_of(&index, &query).len() == 1, "{query:?}");
+            wrong += found.len() - 1;
+        }
+        assert!(probe(&index, &bytes, &contains(&id(number)[5..25], false)).contains(&(number as u32 / 200)));
+    }
+    assert!(wrong < 50, "{wrong} of 80,000 blocks");
+}
+
+#[test]
+fn a_field_value_rules_out_blocks_whose_values_are_all_known() {
+    let texts =
+        [r#"{"a":"u1","b":"u12"}"#, r#"{"a":"u12","b":2}"#, "a=u1", "u1 is no field", r#"{"a":"\u00751"}"#, r#"{"a":"say \"u1\""}"#];
+    check(&texts, field("u1"), &[0, 2, 3, 4]);
+    check(&texts, field("2"), &[1, 3, 4]);
+    check(&texts, field("1.5"), &[0, 1, 2, 3, 4, 5]);
+    check(&texts, FilterQuery::FieldEquals { syntax: Syntax::Logfmt, value: b"u12".to_vec() }, &[0, 1, 3, 4, 5]);
+    let (index, _) = build(&blocks(&texts[..3]));
+    let query = FilterQuery::And(vec![field("u1"), contains("a long text with many grams", false)]);
+    assert_eq!(pages_of(&index, &query), pages_of(&index, &field("u1")));
+}
+
+proptest! {
+    #![proptest_config(skald_testkit::property(48))]
+    #[test]
+    fn every_part_of_a_line_with_ids_passes(lines in proptest::collection::vec("([0-9a-fA-F-]{10,45}[ x=\"]?){1,3}", 40..90), picks: [(u8, u8, u8); 20]) {
+        let lines: Vec<Vec<u8>> = lines.into_iter().map(String::into_bytes).collect();
+        let (index, bytes) = build(&[vec![b"other".to_vec()], lines.clone()]);
+        for (line, start, len) in picks.map(|(line, start, len)| (&lines[usize::from(line) % lines.len()], usize::from(start), usize::from(len))) {
+            let literal = line[start % line.len()..].iter().copied().take(len % 70).collect();
+            let (text, pair) = (FilterQuery::Contains { literal, ignore_case: false }, FilterQuery::MetadataEquals { name: "copy".into(), value: line.clone() });
+            prop_assert!(probe(&index, &bytes, &text).contains(&1) && probe(&index, &bytes, &pair).contains(&1), "{:?}", text);
+        }
+    }
 }
 
 proptest! {

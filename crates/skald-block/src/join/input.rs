@@ -16,6 +16,8 @@ pub(super) struct Input<'a> {
     stream: u32,
     labels: Option<Labels>,
     loaded: Option<LoadedBlock>,
+    /// The bytes of the group of the block that was loaded last, with their range.
+    group: (Range<u64>, Bytes),
     /// The stream's remaining blocks.
     blocks: Range<u32>,
     /// The stream's unconsumed rows in the loaded block.
@@ -47,7 +49,19 @@ impl<'a> Input<'a> {
         let streams = footer.open_streams(&read(footer.streams.range(), ObjectSection::Streams)?).map_err(damaged)?;
         let labels = (!streams.is_empty()).then(|| streams.labels(0));
         let decoder = Decoder::new();
-        Ok(Input { name: name.clone(), object, footer, streams, decoder, stream: 0, labels, loaded: None, blocks: 0..0, rows: 0..0 })
+        Ok(Input {
+            name: name.clone(),
+            object,
+            footer,
+            streams,
+            decoder,
+            stream: 0,
+            labels,
+            loaded: None,
+            group: Default::default(),
+            blocks: 0..0,
+            rows: 0..0,
+        })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -110,8 +124,13 @@ impl<'a> Input<'a> {
         }
         self.loaded = None;
         let block = &self.footer.blocks[number as usize];
-        let stored = read(&self.name, self.object, block.range(), block.timestamps.part)?;
-        let rows = self.decoder.block(block, &stored).and_then(|rows| check_order(block, rows));
+        let group = self.footer.group_range(block);
+        if self.group.0 != group {
+            self.group = Default::default();
+            self.group = (group.clone(), read(&self.name, self.object, group.clone(), block.timestamps.part)?);
+        }
+        let stored = self.group.1.get((block.range().start - group.start) as usize..).unwrap_or_default();
+        let rows = self.decoder.block(block, stored).and_then(|rows| check_order(block, rows));
         let rows = rows.map_err(|source| JoinError::Damaged { name: self.name.clone(), source })?;
         let weights = RowWeights::new(&rows);
         self.loaded = Some(LoadedBlock { block: number, rows, weights });

@@ -248,7 +248,7 @@ impl ReadAt for Source {
 }
 
 #[test]
-fn every_block_is_read_once_and_a_failed_read_ends_it() {
+fn every_group_is_read_once_and_a_failed_read_ends_it() {
     let part = |from: i64| {
         Streams::from([
             stream("a", (from..from + 300).map(|i| entry(i, format!("line {i}")))),
@@ -256,7 +256,7 @@ fn every_block_is_read_once_and_a_failed_read_ends_it() {
         ])
     };
     let [one, two] = [object(info(1), &part(0)).expect("rows"), object(info(2), &part(150)).expect("rows")];
-    let blocks = footer(&two).blocks.len();
+    let groups = footer(&two).blocks.iter().filter(|block| block.group == block.number).count();
     let read = |most| {
         let source = Source(two.clone(), Default::default(), most);
         let inputs = [JoinInput { name: "one".into(), object: &one }, JoinInput { name: "two".into(), object: &source }];
@@ -264,8 +264,8 @@ fn every_block_is_read_once_and_a_failed_read_ends_it() {
     };
     let (joined, ranges) = read(usize::MAX);
     assert!(joined.is_ok());
-    // Trailer, footer, stream table, then the blocks in their order.
-    assert_eq!(ranges.len(), 3 + blocks);
+    // Trailer, footer, stream table, then the groups in their order.
+    assert_eq!(ranges.len(), 3 + groups);
     assert!(ranges[3..].is_sorted_by_key(|range| range.start));
     for most in 0..ranges.len() {
         assert!(matches!(read(most).0, Err(JoinError::Read { name, .. }) if name == "two"), "{most}");

@@ -5,7 +5,9 @@
 #![allow(clippy::disallowed_methods, reason = "golden files are read from the source tree")]
 
 use bytes::Bytes;
-use skald_block::{Codec, Decoder, Footer, JoinInput, ObjectInfo, ObjectWriter, Trailer, WriterOptions, join_objects, verify_object};
+use skald_block::{
+    Codec, Decoder, Footer, FormatVersion, JoinInput, ObjectInfo, ObjectWriter, Trailer, WriterOptions, join_objects, verify_object,
+};
 use skald_model::{Day, DiskId, Generation, Labels, Rows, RowsBuilder, TenantId, Timestamp};
 use std::path::PathBuf;
 
@@ -72,8 +74,8 @@ fn info() -> ObjectInfo {
     }
 }
 
-fn write(streams: &[(Labels, Rows)], columnar: bool) -> Vec<u8> {
-    let options = WriterOptions { level: 1, block_bytes: 8192, frame_bytes: 3000, columnar };
+fn write(streams: &[(Labels, Rows)], version: FormatVersion, columnar: bool) -> Vec<u8> {
+    let options = WriterOptions { version, level: 1, block_bytes: 8192, frame_bytes: 3000, columnar };
     let mut writer = ObjectWriter::new(info(), options).expect("valid options").opened_at(Some(Timestamp(DAY.start().0 + 7)));
     streams.iter().for_each(|(labels, rows)| writer.add_stream(labels, rows).expect("in order"));
     writer.finish().expect("has rows").bytes.to_vec()
@@ -85,8 +87,8 @@ fn path(name: &str) -> PathBuf {
 
 /// Checks that the writer reproduces the golden file.
 #[track_caller]
-fn check_written(name: &str, streams: &[(Labels, Rows)], columnar: bool) {
-    let written = write(streams, columnar);
+fn check_written(name: &str, streams: &[(Labels, Rows)], version: FormatVersion, columnar: bool) {
+    let written = write(streams, version, columnar);
     if std::env::var_os("SKALD_WRITE_GOLDEN").is_some() {
         std::fs::write(path(name), &written).expect("the folder is there");
     }
@@ -125,23 +127,34 @@ fn check_bytes(name: &str, kept: &Bytes, streams: &[(Labels, Rows)]) -> Footer {
 }
 
 #[test]
-fn version_3_is_written_and_read_as_ever() {
-    for (name, streams, columnar) in
-        [("v3-tiny.skald", tiny(), false), ("v3-mixed.skald", mixed(), false), ("v3-columnar.skald", structured(), true)]
-    {
-        check_written(name, &streams, columnar);
+fn version_4_is_written_and_read_as_ever() {
+    for (name, streams) in [("v4-tiny.skald", tiny()), ("v4-mixed.skald", mixed()), ("v4-columnar.skald", structured())] {
+        check_written(name, &streams, FormatVersion::V4, true);
         check(name, &streams);
     }
 }
 
 #[test]
-fn objects_of_every_version_are_merged_into_columns() {
-    let kept =
-        ["v2-mixed.skald", "v3-tiny.skald", "v3-columnar.skald"].map(|name| (name, Bytes::from(std::fs::read(path(name)).expect("kept"))));
+fn version_3_is_written_and_read_as_ever() {
+    for (name, streams) in [("v3-tiny.skald", tiny()), ("v3-mixed.skald", mixed())] {
+        check_written(name, &streams, FormatVersion::V3, false);
+        check(name, &streams);
+    }
+    check("v3-columnar.skald", &structured());
+    let written = write(&structured(), FormatVersion::V3, true).into();
+    let footer = check_bytes("columns of version 3", &written, &structured());
+    assert!(footer.blocks.iter().all(|block| block.frames[0].extent.codec == Codec::Columnar && block.fields.is_empty()));
+}
+
+#[test]
+fn objects_of_every_version_are_merged_into_version_4() {
+    let names = ["v2-mixed.skald", "v3-tiny.skald", "v3-columnar.skald", "v4-columnar.skald"];
+    let kept = names.map(|name| (name, Bytes::from(std::fs::read(path(name)).expect("kept"))));
     let inputs: Vec<_> = kept.iter().map(|(name, object)| JoinInput { name: (*name).into(), object }).collect();
-    let merged = join_objects(&inputs, info(), WriterOptions::dense()).expect("sound");
-    let footer = check_bytes("merged", &merged.bytes, &[mixed(), tiny(), structured()].concat());
-    assert!(footer.blocks.iter().all(|block| block.frames[0].extent.codec == Codec::Columnar));
+    let merged = join_objects(&inputs, info(), WriterOptions::dense()).expect("sound").bytes;
+    assert_eq!(Trailer::parse(&merged, merged.len() as u64).expect("sound").version(), 4);
+    let footer = check_bytes("merged", &merged, &[mixed(), tiny(), structured()].concat());
+    assert!(footer.blocks.iter().all(|block| block.frames[0].extent.codec == Codec::Columnar && !block.fields.is_empty()));
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_block::{
-    Decoder, EncodeError, EncodedObject, Footer, FormatError, LEVEL_SLOTS, OTHER_LEVEL, ObjectInfo, ObjectWriter, RowDigest, RowHasher,
-    StreamTable, Trailer, WriterOptions, verify_object,
+    Decoder, EncodeError, EncodedObject, Footer, FormatError, FormatVersion, LEVEL_SLOTS, OTHER_LEVEL, ObjectInfo, ObjectWriter, RowDigest,
+    RowHasher, StreamTable, Trailer, WriterOptions, verify_object,
 };
 use skald_model::{Column, Day, DiskId, ErrorKind, Generation, Labels, Level, Rows, RowsBuilder, TenantId, Timestamp};
 use std::collections::BTreeMap;
@@ -113,7 +113,8 @@ fn what_goes_in_comes_out() {
     for options in [
         small_blocks(),
         WriterOptions::default(),
-        WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1, columnar: false },
+        WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1, columnar: false, version: FormatVersion::V4 },
+        WriterOptions::quick(FormatVersion::V3),
         WriterOptions::dense(),
     ] {
         let object = write(&streams(), options);
@@ -274,6 +275,25 @@ fn a_flipped_bit_is_found_and_costs_only_its_part() {
             "{extent:?}: {found:?}"
         );
     }
+}
+
+#[test]
+fn the_pages_of_a_column_lie_together_within_a_group() {
+    let mut rows = RowsBuilder::default();
+    for row in 0..130_000u64 {
+        let id = xxhash_rust::xxh3::xxh3_128(&row.to_le_bytes());
+        rows.push(Timestamp(DAY.start().0 + row as i64), format!(r#"{{"id":"{id:032x}","status":{}}}"#, 200 + id % 3).as_bytes());
+        rows.set_metadata("took", (id % 1000).to_string().as_bytes(), false);
+    }
+    let footer = footer(&write(&[(labels("a"), rows.finish())], WriterOptions::default()).bytes).expect("just written");
+    let groups: Vec<_> = footer.blocks.chunk_by(|one, two| one.group == two.group).collect();
+    assert!(groups.len() == 2 && groups[0].len() > 10, "{} groups", groups.len());
+    for [one, two] in groups.iter().flat_map(|group| group.windows(2)).map(|two| [&two[0], &two[1]]) {
+        assert!(one.extents().zip(two.extents()).all(|(one, two)| one.range().end == two.offset));
+        assert_eq!(one.fields.iter().map(|field| field.name.to_string()).collect::<Vec<_>>(), ["id", "status"]);
+        assert_eq!(one.columns[0].bounds(), Some(0.0..=999.0));
+    }
+    assert_eq!(footer.group_range(&groups[0][3]).end, footer.group_range(&groups[1][0]).start);
 }
 
 #[test]

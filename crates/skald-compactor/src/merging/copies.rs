@@ -59,12 +59,16 @@ impl OutsideHashes {
                     break 'full;
                 }
                 let (next, open) = (blocks.split_off(blocks.len().saturating_sub(BLOCKS_AT_ONCE)), open.clone());
-                let ranges = next.iter().map(|(block, _)| open.footer.blocks[*block].range()).collect();
-                let Some(stored) = unless_lost(catalog.read_ranges(other, ranges).await)? else { break };
+                // Neighbouring blocks share a group, which is read once.
+                let mut groups: Vec<_> = next.iter().map(|(block, _)| open.footer.group_range(&open.footer.blocks[*block])).collect();
+                groups.dedup();
+                let Some(stored) = unless_lost(catalog.read_ranges(other, groups.clone()).await)? else { break };
                 let add = move || {
                     let mut decoder = Decoder::new();
-                    for ((block, runs), stored) in next.into_iter().zip(stored) {
-                        let Ok(rows) = decoder.block(&open.footer.blocks[block], &stored) else { continue };
+                    for (block, runs) in next {
+                        let (block, start) = (&open.footer.blocks[block], open.footer.blocks[block].range().start);
+                        let Some((group, stored)) = groups.iter().zip(&stored).find(|(group, _)| group.contains(&start)) else { continue };
+                        let Ok(rows) = decoder.block(block, &stored[(start - group.start) as usize..]) else { continue };
                         runs.into_iter().for_each(|run| found.add(&rows, run));
                     }
                     found

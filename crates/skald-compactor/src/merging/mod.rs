@@ -8,7 +8,7 @@ use crate::removals::Removals;
 use crate::{BuildError, Compactor};
 use copies::{OneCopy, OutsideHashes};
 use plan::{Rules, gains_from_columns, plan};
-use skald_block::{Sieve, WriterOptions};
+use skald_block::{FormatVersion, Sieve, WriterOptions};
 use skald_deletes::{Cleaner, DeletesError, Progress};
 use skald_model::Day;
 use skald_runtime::chain;
@@ -92,7 +92,7 @@ impl Compactor {
         let rules = Rules {
             may_merge,
             target: self.config.merged_size(),
-            makes_columns: self.config.compactor.columnar_lines,
+            makes_columns: self.config.compactor.columnar_lines && self.object_version() == FormatVersion::V3,
             is_over: table.id.day < Day::of(now),
             settled: self.has_copies.then(|| now.minus(2 * stored_within)),
         };
@@ -186,9 +186,14 @@ impl Compactor {
         Ok(Merge { sources, merged, step, is_undoable: false })
     }
 
+    fn object_version(&self) -> FormatVersion {
+        FormatVersion::at_most(self.config.storage.object_version)
+    }
+
     /// Merges `sources` through `sieve`. Returns `None` if a source is unreadable; merges skip that object for a while.
     pub(crate) async fn join<S: Sieve + 'static>(&self, sources: &[Arc<DataObject>], sieve: S) -> Result<Option<Merged<S>>, Failure> {
-        let options = WriterOptions { columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
+        let options =
+            WriterOptions { version: self.object_version(), columnar: self.config.compactor.columnar_lines, ..WriterOptions::dense() };
         match self.catalog.merge(sources, self.seams.spawner.as_ref(), options, sieve).await {
             Ok(joined) => Ok(Some(joined)),
             Err(error) => {

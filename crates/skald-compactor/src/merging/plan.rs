@@ -19,7 +19,7 @@ pub(super) struct Rules<M> {
     pub(super) may_merge: M,
     /// Size at which an object is no longer merged.
     pub(super) target: u64,
-    /// Whether merging turns the lines of flushed objects into columns.
+    /// Whether merging turns the lines of flushed objects into columns. From version 4 on they are columns already.
     pub(super) makes_columns: bool,
     /// Whether the day is over.
     pub(super) is_over: bool,

@@ -67,6 +67,19 @@ pub(crate) enum ConditionError {
 }
 
 impl Condition {
+    /// The conditions that must all hold, without `and`.
+    pub(crate) fn conjuncts(&self) -> impl Iterator<Item = &Condition> {
+        let mut open = vec![self];
+        std::iter::from_fn(move || {
+            loop {
+                match open.pop()? {
+                    Condition::And(one, two) => open.extend([&**one, &**two]),
+                    other => return Some(other),
+                }
+            }
+        })
+    }
+
     pub(crate) fn compile(filter: &LabelFilter) -> Result<Self, ConditionError> {
         let pair = |a: &LabelFilter, b: &LabelFilter| Ok((Box::new(Self::compile(a)?), Box::new(Self::compile(b)?)));
         let one = |name: &String, test| Ok(Condition::One { name: name.clone(), test });

@@ -13,7 +13,7 @@ use super::profile::{Profile, ProfileClock};
 use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
 use super::text_parser::{PatternParser, RegexpParser};
 use super::unpack;
-use super::{Direction, ImpliedFilter, Reduction, StreamTest};
+use super::{Direction, ImpliedFilter, Reduction, RowChoice, StreamTest};
 use crate::template::Template;
 use skald_model::{Column, Labels, Timestamp};
 use std::collections::BTreeSet;
@@ -177,6 +177,8 @@ pub(crate) struct PipelineParts {
     pub(crate) hints: Hints,
     pub(crate) needs: RequiredColumns,
     pub(crate) probe: Probe,
+    /// Whether storage may skip blocks.
+    pub(crate) skips_blocks: bool,
     pub(crate) reduction: Reduction,
     pub(crate) stream_tests: Vec<StreamTest>,
     /// The number of leading steps that can be evaluated on columns.
@@ -280,6 +282,11 @@ impl Pipeline {
         &self.parts.reduction
     }
 
+    /// What `rows_wanted` of its consumers looks at.
+    pub fn row_choice(&self) -> RowChoice {
+        RowChoice::of(&self.parts)
+    }
+
     /// A necessary condition for an entry to pass.
     pub fn block_probe(&self) -> &Probe {
         &self.parts.probe
@@ -355,6 +362,8 @@ impl Pipeline {
         let (Some(reduced), Some(fields)) = (&batch.reduced, self.parts.reduction.fields()) else {
             return self.select_by_column(batch, selection, &mut None).0;
         };
+        let implied = self.implied_for(batch).flatten();
+        let selection = &implied.fold(selection.clone(), |selection, filter| filter.filter_reduced(reduced, &selection));
         let mut columns = self.columns(batch.columns);
         columns.retain(|at| fields.sees_metadata(batch.columns[*at].name()));
         let (mut scratch, mut known) = (Scratch::default(), vec![None; reduced.distinct.ends.len()]);
@@ -384,9 +393,7 @@ impl Pipeline {
         );
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
-        // An implied filter may look for text that a reduced line lacks.
-        let implied = self.parts.implied.iter().filter(|_| batch.reduced.is_none()).map(|implied| implied.for_batch(batch));
-        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
+        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(self.implied_for(batch)).enumerate() {
             if selection.is_empty(len) {
                 break;
             }
@@ -402,6 +409,12 @@ impl Pipeline {
             }
         }
         (selection, done)
+    }
+
+    /// For each implied filter, its matcher if it holds for this batch. A reduced line may lack what later steps look for.
+    fn implied_for<'a>(&'a self, batch: &'a Batch<'_>) -> impl Iterator<Item = Option<&'a LineMatcher>> {
+        let steps = batch.reduced.map_or(usize::MAX, |_| self.parts.reduction.fields().map_or(0, |fields| fields.steps));
+        self.parts.implied.iter().map(move |implied| implied.for_batch(batch).filter(|_| implied.step < steps))
     }
 
     /// Applies as many leading steps as columns can decide. Returns the remaining rows and the number of steps applied.

@@ -1,3 +1,4 @@
+use super::FieldParser;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 /// A necessary condition for an entry to match, in a form that block filters can test.
@@ -24,6 +25,8 @@ pub enum Probe {
     },
     /// There is structured metadata `name`. Says nothing about streams that have a label `name`.
     HasMetadata { name: String },
+    /// The parser finds this value in the line, under any name. It is printable ASCII without space, quote, backslash or bracket.
+    FieldEquals { parser: FieldParser, value: String },
 }
 
 impl Probe {
@@ -38,6 +41,7 @@ impl Probe {
             Probe::Contains { literal, ignore_case } => contains(literal, *ignore_case),
             Probe::MetadataEquals { name, value } => metadata(name, Some(value)),
             Probe::HasMetadata { name } => metadata(name, None),
+            Probe::FieldEquals { .. } => true,
         }
     }
 
@@ -59,7 +63,7 @@ impl Probe {
         match self {
             Probe::All(members) | Probe::Any(members) => members.iter().for_each(|member| member.add_names(names)),
             Probe::MetadataEquals { name, .. } | Probe::HasMetadata { name } => names.push(name),
-            Probe::Contains { .. } => {}
+            Probe::Contains { .. } | Probe::FieldEquals { .. } => {}
         }
     }
 
@@ -105,12 +109,13 @@ impl Probe {
                     .max_by_key(|l| (shortest(l), std::cmp::Reverse(l.len())))
                     .unwrap_or_default()
             }
-            Probe::MetadataEquals { .. } | Probe::HasMetadata { .. } => Vec::new(),
+            Probe::MetadataEquals { .. } | Probe::HasMetadata { .. } | Probe::FieldEquals { .. } => Vec::new(),
         }
     }
 }
 
-/// Prints `(word & (other | name=value))`. `/i` marks a case-insensitive literal, and `name=?` metadata with any value.
+/// Prints `(word & (other | name=value))`. `/i` marks a case-insensitive literal, `name=?` metadata with any value, and
+/// `json:value` the value of a field.
 impl std::fmt::Display for Probe {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut join = |members: &[Probe], by: &str| {
@@ -128,6 +133,7 @@ impl std::fmt::Display for Probe {
             }
             Probe::MetadataEquals { name, value } => write!(f, "{name}={value}"),
             Probe::HasMetadata { name } => write!(f, "{name}=?"),
+            Probe::FieldEquals { parser, value } => write!(f, "{}:{value}", parser.as_str()),
         }
     }
 }

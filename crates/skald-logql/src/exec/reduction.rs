@@ -82,15 +82,21 @@ impl FieldUse {
 
     /// False if no entry can pass. `range` returns a label's bounds if all its values are numbers and only the parser sets it.
     pub fn can_pass(&self, range: impl Fn(FieldParser, &str) -> Option<RangeInclusive<f64>>) -> bool {
-        self.comparisons.iter().all(|Comparison { parser, name, op, value }| {
-            range(*parser, name).is_none_or(|range| match op {
-                CompareOp::Equal => range.contains(value),
-                CompareOp::NotEqual => range.start() != value || range.end() != value,
-                CompareOp::Greater => range.end() > value,
-                CompareOp::GreaterOrEqual => range.end() >= value,
-                CompareOp::Less => range.start() < value,
-                CompareOp::LessOrEqual => range.start() <= value,
-            })
-        })
+        let passes =
+            |Comparison { parser, name, op, value }: &Comparison| range(*parser, name).is_none_or(|range| admits(&range, *op, *value));
+        self.comparisons.iter().all(passes)
+    }
+}
+
+/// Whether some number within `range` compares to `value` as `op` says.
+pub(super) fn admits(range: &RangeInclusive<f64>, op: CompareOp, value: f64) -> bool {
+    let (min, max) = (*range.start(), *range.end());
+    match op {
+        CompareOp::Equal => range.contains(&value),
+        CompareOp::NotEqual => min != value || max != value,
+        CompareOp::Greater => max > value,
+        CompareOp::GreaterOrEqual => max >= value,
+        CompareOp::Less => min < value,
+        CompareOp::LessOrEqual => min <= value,
     }
 }

@@ -215,7 +215,7 @@ mod tests {
         check(
             r#"{app="a"} | pod="p" | json | status="200" |= "x" | line_format "{{.a}}""#,
             r#"limit entries=1000 order=oldest first
-  select selector={app="a"} lines=all metadata=all blocks_must_hold=(x & pod=p & (status=200 | 200 | "\u0032 | "2\u0030 | "20\u0030)) rewrites=reduced_lines+matchers_from_filters+literals_from_filters+blocks_from_filters+filters_by_column
+  select selector={app="a"} lines=all metadata=all blocks_must_hold=(x & pod=p & (status=200 | (json:200 & (200 | "\u0032 | "2\u0030 | "20\u0030)))) rewrites=reduced_lines+matchers_from_filters+literals_from_filters+blocks_from_filters+filters_by_column+stop_at_limit
     - | pod="p" (by column)
     - |= "x" (over lines)
     - |= "200" or "\\u00" (over lines, implied)

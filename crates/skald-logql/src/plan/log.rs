@@ -1,5 +1,5 @@
 use super::hints::UsedLabels;
-use super::{Direction, Params, PlanError, Rewrite, rewrite, stages};
+use super::{Direction, Params, PlanError, Rewrite, stages};
 use crate::ast::LogExpr;
 use crate::exec::{Columns, LineNeed, LogCollector, LogRequest, Pipeline, RequiredColumns, Selector, Thinning};
 use skald_model::{TimeRange, Timestamp};
@@ -30,7 +30,7 @@ impl LogPlan {
         let selector = Selector::compile(&log.matchers).map_err(PlanError::Regex)?;
         let needs = RequiredColumns { lines: LineNeed::Bytes, columns };
         let pipeline = stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)?;
-        let stops_at_limit = rewrite::stops(params.rewrites.has(Rewrite::StopAtLimit), &pipeline);
+        let stops_at_limit = params.rewrites.has(Rewrite::StopAtLimit);
         let (range, direction, limit, profile) = (params.log_range(), params.direction, params.limit, params.profile.clone());
         let thinning = match u64::try_from(params.interval.as_nanos()).unwrap_or(u64::MAX) {
             0 => None,

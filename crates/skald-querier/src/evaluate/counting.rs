@@ -5,7 +5,7 @@ use crate::request::error::QueryError;
 use crate::request::stats::{CacheStats, QueryStats};
 use crate::request::work::Work;
 use crate::sources::cache::{LeafCache, ObjectLookup};
-use crate::sources::unit::Unit;
+use crate::sources::fetch::BlockRef;
 use crate::sources::{Piece, RunSource, Sources};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -143,11 +143,8 @@ impl Operator for MetricState {
 impl Evaluation for Counting {
     type State = MetricState;
 
-    fn part(&self, unit: &Unit) -> Option<usize> {
-        match unit {
-            Unit::Memory { .. } => None,
-            Unit::Block { block, .. } => self.by_object.get(&block.open.object.id()).copied(),
-        }
+    fn part(&self, block: &BlockRef) -> Option<usize> {
+        self.by_object.get(&block.open.object.id()).copied()
     }
 
     fn new_state(&self, part: Option<usize>) -> MetricState {

@@ -1,26 +1,28 @@
 //! Jobs that evaluate fetched units on the CPU pool. The jobs of one evaluation share their states.
 
-use super::block::{DecodedBlock, FrameLines, Share};
+use super::block::OpenBlock;
 use super::lent::{Lent, selection};
 use super::operator::{Evaluation, Operator};
-use super::{Laziness, Outcome, Reading, columnar, filter};
+use super::{Laziness, Outcome, Reading};
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
 use crate::request::work::Work;
-use crate::sources::fetch::{FramesOf, RawBlock};
+use crate::sources::fetch::{BlockRef, Pages, decoded_bytes};
 use crate::sources::unit::{Unit, UnitRun};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use skald_block::{Codec, Decoder, FrameEntry, Text};
-use skald_logql::exec::{Batch, LineNeed, RequiredColumns};
+use skald_block::{BlockEntry, Decoder, FormatError};
+use skald_logql::exec::{Batch, LineNeed};
 use skald_model::Timestamp;
 use skald_runtime::chain;
 use skald_store::ReadError;
-use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use tracing::{Span, info_span};
+
+/// Bytes of states that are merged in a step.
+const BYTES_PER_STEP: usize = 16;
 
 /// Everything that all jobs of one evaluation share.
 pub(super) struct Shared<E: Evaluation> {
@@ -30,13 +32,13 @@ pub(super) struct Shared<E: Evaluation> {
     parts: Mutex<FxHashMap<usize, OpenPart<E::State>>>,
     /// Idle decoders, kept to reuse their buffers.
     decoders: Mutex<Vec<Decoder>>,
-    how: Reading,
+    reading: Reading,
     work: Work,
     /// Memory reserved for the states.
     held: Mutex<MemoryReservation>,
     outcome: Mutex<Outcome>,
     /// One span for all block reads.
-    reading: OnceLock<Span>,
+    span: OnceLock<Span>,
 }
 
 /// A part with unfinished units.
@@ -50,34 +52,37 @@ struct OpenPart<S> {
 /// The parts that `units` belong to.
 fn open_parts<E: Evaluation>(evaluation: &E, units: &[Unit]) -> FxHashMap<usize, OpenPart<E::State>> {
     let mut parts = FxHashMap::default();
-    for part in units.iter().filter_map(|unit| evaluation.part(unit)) {
+    for part in units.iter().filter_map(|unit| if let Unit::Block { block, .. } = unit { evaluation.part(block) } else { None }) {
         parts.entry(part).or_insert_with(|| OpenPart { states: Vec::new(), units_left: 0, is_complete: true }).units_left += 1;
     }
     parts
 }
 
-/// A block and its unread frames.
-pub(super) type LazyBlock = (DecodedBlock, Vec<FrameEntry>);
+/// A unit with its first pages: none for rows in memory, or after a read error.
+pub(super) struct Fetched {
+    pub(super) unit: Unit,
+    pub(super) pages: Option<Arc<Pages>>,
+}
 
 impl<E: Evaluation> Shared<E> {
     /// `outcome` carries the stats and warnings of earlier work.
-    pub(super) fn new(evaluation: Arc<E>, units: &[Unit], how: Reading, work: &Work, outcome: Outcome) -> Self {
+    pub(super) fn new(evaluation: Arc<E>, units: &[Unit], reading: Reading, work: &Work, outcome: Outcome) -> Self {
         Shared {
             parts: Mutex::new(open_parts(evaluation.as_ref(), units)),
             evaluation,
             states: Mutex::default(),
             decoders: Mutex::default(),
-            how,
+            reading,
             work: work.clone(),
             held: Mutex::new(work.budget().hold_nothing()),
             outcome: Mutex::new(outcome),
-            reading: OnceLock::new(),
+            span: OnceLock::new(),
         }
     }
 
     /// The span in which blocks are read; it ends with the last read.
-    pub(super) fn reading(&self) -> &Span {
-        self.reading.get_or_init(|| info_span!("read blocks"))
+    pub(super) fn span(&self) -> &Span {
+        self.span.get_or_init(|| info_span!("read blocks"))
     }
 
     /// Takes the outcome and the states that belong to no part. Call this after all jobs have finished.
@@ -87,12 +92,8 @@ impl<E: Evaluation> Shared<E> {
         (std::mem::take(&mut *self.states.lock()), outcome)
     }
 
-    pub(super) fn needs(&self) -> &RequiredColumns {
-        &self.how.needs
-    }
-
-    pub(super) fn laziness(&self) -> Laziness {
-        self.how.laziness
+    pub(super) fn reading(&self) -> &Reading {
+        &self.reading
     }
 
     /// Whether entries between `min` and `max` can no longer change the result.
@@ -104,13 +105,30 @@ impl<E: Evaluation> Shared<E> {
         self.outcome.lock().stats.compressed_bytes += bytes;
     }
 
-    pub(super) fn is_lazy(&self) -> bool {
-        self.laziness() != Laziness::Whole && self.needs().lines == LineNeed::Bytes
+    /// Whether a block has wanted rows that can change the result.
+    pub(super) fn wants(&self, block: &OpenBlock) -> bool {
+        block.time_span().is_some_and(|(min, max)| !self.is_settled(min, max))
     }
 
-    /// Rows whose lines are read together with the other columns: none, when frames are read one by one.
-    pub(super) fn rows_at_once(&self, runs: &[UnitRun]) -> Vec<Range<usize>> {
-        if self.is_lazy() { Vec::new() } else { runs.iter().map(|run| run.run.row_range()).collect() }
+    /// Merges the states, none of which may be in use. Together they may be settled where none is alone.
+    pub(super) async fn join_states(self: &Arc<Self>) -> Result<(), QueryError> {
+        let others: Vec<E::State> = {
+            let mut states = self.states.lock();
+            let first = states.len().min(1);
+            states.split_off(first)
+        };
+        if others.is_empty() {
+            return Ok(());
+        }
+        let (shared, bytes) = (self.clone(), others.iter().map(Operator::heap_bytes).sum::<usize>());
+        let merge = move || {
+            let _timer = shared.work.time(Step::Merge);
+            shared.with_state(None, |all, _| {
+                all.counted += bytes as u64;
+                Ok(others.into_iter().try_for_each(|other| all.state.merge(other))?)
+            })
+        };
+        self.work.steps(bytes / BYTES_PER_STEP, merge).await
     }
 
     pub(super) fn warn(&self, error: &ReadError) {
@@ -160,107 +178,131 @@ impl<E: Evaluation> Shared<E> {
         Ok(held.resize(left)?)
     }
 
-    /// Whether all these units are false positives of the filters, as most are in a search for an id.
-    pub(super) fn has_nothing_to_decode(&self, fetched: &[(Unit, Option<RawBlock>)]) -> bool {
-        fetched.iter().all(|fetched| match fetched {
-            // Finishing a part merges its states.
-            (unit, _) if self.evaluation.part(unit).is_some() => false,
-            (Unit::Block { block, runs }, Some(raw)) => filter::lacks_metadata_at_a_glance(block, runs, raw, &self.how.probe),
-            _ => false,
-        })
-    }
-
-    /// Evaluates fetched units. In lazy mode, returns the blocks whose frames still have to be read.
-    pub(super) fn evaluate(&self, fetched: Vec<(Unit, Option<RawBlock>)>) -> Result<Vec<LazyBlock>, QueryError> {
-        let (mut stats, mut lazy) = (QueryStats::default(), Vec::new());
-        for (unit, raw) in fetched {
-            let part = self.evaluation.part(&unit);
-            let mut is_readable = raw.is_some() || matches!(unit, Unit::Memory { .. });
-            self.with_state(part, |state, decoder| {
-                match (unit, raw) {
-                    (Unit::Memory { labels, rows, order, keep }, _) => {
-                        let _timer = self.work.time(Step::Evaluate);
-                        let found = state.add(&Batch::new(&labels, &rows), &selection(keep), order)?;
-                        stats.memory_lines += found.rows;
-                        stats.memory_bytes += found.line_bytes;
-                        stats.post_filter_lines += found.matched;
-                    }
-                    (Unit::Block { block, runs }, Some(raw)) if !filter::has_metadata(&block, &runs, &raw, decoder, &self.how.probe) => {
-                        stats.blocks_skipped += 1;
-                    }
-                    (Unit::Block { block, runs }, Some(raw)) => {
-                        let timer = self.work.time(Step::Decode);
-                        let decoded = raw.decode(decoder, block.entry(), self.needs(), &FramesOf(&[]));
-                        drop(timer);
-                        let Ok(columns) = decoded.map_err(|error| self.warn(&block.damaged(error))) else {
-                            is_readable = false;
-                            return Ok(());
-                        };
-                        stats.blocks_read += 1;
-                        let (block, mut later) = (DecodedBlock { block, runs, columns, raw }, Vec::new());
-                        for frame in &block.block.entry().frames {
-                            let shares = self.shares(&block, frame, &state.state);
-                            if self.is_lazy() && shares.iter().any(|share| share.wanted_len() > 0) {
-                                later.push(*frame);
-                            } else {
-                                is_readable &= self.add_frame(state, decoder, (&block, frame, &block.raw), shares, &mut stats)?;
-                            }
-                        }
-                        lazy.extend((!later.is_empty()).then_some((block, later)));
-                    }
-                    (Unit::Block { .. }, None) => {}
+    /// The first step: evaluates rows in memory, and chooses the rows of blocks. Returns the blocks that have a second step.
+    pub(super) fn choose(&self, units: Vec<Fetched>) -> Result<Vec<OpenBlock>, QueryError> {
+        let (mut stats, mut chosen) = (QueryStats::default(), Vec::new());
+        for Fetched { unit, pages } in units {
+            self.work.check()?;
+            let (min, max) = unit.time_span();
+            match (unit, pages) {
+                _ if self.is_settled(min, max) => {}
+                (Unit::Memory { labels, rows, order, keep }, _) => {
+                    let _timer = self.work.time(Step::Evaluate);
+                    let found = self.with_state(None, |state, _| state.add(&Batch::new(&labels, &rows), &selection(keep), order))?;
+                    stats.memory_lines += found.rows;
+                    stats.memory_bytes += found.line_bytes;
+                    stats.post_filter_lines += found.matched;
                 }
-                Ok(())
-            })?;
-            self.unit_is_through(part, is_readable)?;
+                (Unit::Block { block, .. }, None) => self.unit_is_through(self.evaluation.part(&block), false)?,
+                (Unit::Block { block, runs }, Some(pages)) => chosen.extend(self.choose_rows(block, runs, pages, &mut stats)?),
+            }
         }
         self.outcome.lock().stats.add(&stats);
-        Ok(lazy)
+        Ok(chosen)
     }
 
-    /// Evaluates a frame that was fetched by itself.
-    pub(super) fn evaluate_frame(&self, block: &DecodedBlock, frame: &FrameEntry, raw: &RawBlock) -> Result<(), QueryError> {
-        let mut stats = QueryStats::default();
-        self.with_state(None, |state, decoder| {
-            let shares = self.shares(block, frame, &state.state);
-            self.add_frame(state, decoder, (block, frame, raw), shares, &mut stats)
-        })?;
-        self.outcome.lock().stats.add(&stats);
-        Ok(())
-    }
-
-    fn shares<'a>(&self, block: &'a DecodedBlock, frame: &FrameEntry, state: &E::State) -> Vec<Share<'a>> {
-        if self.needs().lines == LineNeed::Bytes { block.wanted_shares(frame, state) } else { block.shares(frame).collect() }
-    }
-
-    /// Decodes the needed lines of a frame and evaluates its rows. Adds a warning and returns false if the frame is corrupt.
-    fn add_frame(
+    fn choose_rows(
         &self,
+        block: BlockRef,
+        runs: Vec<UnitRun>,
+        pages: Arc<Pages>,
+        stats: &mut QueryStats,
+    ) -> Result<Option<OpenBlock>, QueryError> {
+        let (part, reading) = (self.evaluation.part(&block), &self.reading);
+        let _held = self.work.budget().hold(self.decoded_bytes(block.entry()))?;
+        let opened = self.with_state(part, |state, decoder| {
+            let timer = self.work.time(Step::Decode);
+            let mut open = match OpenBlock::open(block.clone(), runs, pages, decoder, reading) {
+                Ok(open) => open,
+                Err(error) => return Ok(Err(error)),
+            };
+            stats.blocks_read += 1;
+            stats.object_lines += open.wanted_len() as u64;
+            if reading.has_two_steps() || reading.needs.lines == LineNeed::Bytes {
+                open.choose(&state.state);
+            }
+            if !reading.has_two_steps() {
+                drop(timer);
+                return Ok(self.add_rows(&mut open, state, decoder, stats)?.map(|()| None));
+            }
+            if open.wanted_len() > 0 && reading.chooses_by_lines(block.entry()) {
+                match open.search(&state.state, decoder, reading) {
+                    Ok(bytes) => stats.object_bytes += bytes,
+                    Err(error) => return Ok(Err(error)),
+                }
+            }
+            Ok(Ok((open.wanted_len() > 0).then_some(open)))
+        })?;
+        match opened.map_err(|error| self.warn(&block.damaged(error))) {
+            Ok(Some(mut open)) => {
+                open.held = Some(self.work.budget().hold(open.heap_bytes() as u64)?);
+                Ok(Some(open))
+            }
+            through => self.unit_is_through(part, through.is_ok()).map(|()| None),
+        }
+    }
+
+    /// The second step: builds and evaluates the wanted rows. Returns the blocks that were readable.
+    pub(super) fn build(&self, blocks: Vec<OpenBlock>) -> Result<Vec<OpenBlock>, QueryError> {
+        let (mut stats, mut readable) = (QueryStats::default(), Vec::new());
+        for mut open in blocks {
+            self.work.check()?;
+            let (part, _held) = (self.evaluation.part(&open.block), self.work.budget().hold(self.decoded_bytes(open.block.entry()))?);
+            let is_readable = !open.pages.is_empty() && {
+                let add = |state: &mut Lent<'_, E::State>, decoder: &mut Decoder| {
+                    if self.reading.laziness != Laziness::Whole {
+                        // The state has seen more rows since.
+                        open.choose(&state.state);
+                    }
+                    self.add_rows(&mut open, state, decoder, &mut stats)
+                };
+                self.with_state(part, add)?.map_err(|error| self.warn(&open.block.damaged(error))).is_ok()
+            };
+            self.unit_is_through(part, is_readable)?;
+            open.let_go(&self.reading);
+            readable.extend(is_readable.then_some(open));
+        }
+        self.outcome.lock().stats.add(&stats);
+        Ok(readable)
+    }
+
+    /// What decoding the needed pages of a block may take.
+    fn decoded_bytes(&self, block: &BlockEntry) -> u64 {
+        let needs = &self.reading.needs;
+        let frames = block.frames.iter().filter(|_| needs.lines == LineNeed::Bytes).map(|frame| &frame.extent);
+        let columns = block.columns.iter().filter(|column| needs.columns.contains(&column.name)).map(|column| &column.extent);
+        frames.chain(columns).chain([&block.timestamps]).map(|extent| decoded_bytes(extent, block)).sum()
+    }
+
+    /// Decodes what the wanted rows need, and evaluates them. A corrupt frame costs only its own rows.
+    fn add_rows(
+        &self,
+        open: &mut OpenBlock,
         state: &mut Lent<'_, E::State>,
         decoder: &mut Decoder,
-        (block, frame, raw): (&DecodedBlock, &FrameEntry, &RawBlock),
-        mut shares: Vec<Share<'_>>,
         stats: &mut QueryStats,
-    ) -> Result<bool, QueryError> {
+    ) -> Result<Result<(), FormatError>, QueryError> {
+        if open.wanted_len() == 0 {
+            return Ok(Ok(()));
+        }
         let timer = self.work.time(Step::Decode);
-        let last = shares.iter().filter_map(|share| Some(share.rows.start + share.wanted.iter(share.rows.len()).next_back()?)).max();
-        let last = last.filter(|_| self.needs().lines == LineNeed::Bytes);
-        let bytes: u64 = last.map_or(0, |_| shares.iter().map(|share| block.wanted_bytes(share)).sum());
-        let lines = match last {
-            None => Ok(FrameLines::None),
-            Some(_) if frame.extent.codec == Codec::Columnar => decoder
-                .columnar(frame, raw.part(&frame.extent))
-                .and_then(|stored| columnar::read(stored, (block, frame), &mut shares, &self.how, &state.state)),
-            Some(last) => raw
-                .decode_frame(decoder, frame, (block.columns.line_ends[last] - frame.line_start) as usize)
-                .map(|bytes| FrameLines::Text(Text { bytes, ends: block.columns.frame_line_ends(frame) })),
-        };
+        if let Err(error) = open.complete(decoder, &self.reading) {
+            return Ok(Err(error));
+        }
         drop(timer);
-        let Ok(lines) = lines.map_err(|error| self.warn(&block.block.damaged(error))) else { return Ok(false) };
-        let _timer = self.work.time(Step::Evaluate);
-        stats.object_bytes += bytes;
-        shares.iter().try_for_each(|share| block.add(state, share, (frame, &lines), stats))?;
-        Ok(true)
+        let mut result = Ok(());
+        for frame in &open.block.entry().frames {
+            let (timer, mut shares) = (self.work.time(Step::Decode), open.shares(frame));
+            let bytes =
+                shares.iter().filter(|_| self.reading.needs.lines == LineNeed::Bytes).map(|share| open.wanted_bytes(share)).sum::<u64>();
+            let lines = open.lines(frame, &mut shares, &state.state, decoder, &self.reading);
+            drop(timer);
+            let Ok(lines) = lines.map_err(|error| result = Err(error)) else { continue };
+            let _timer = self.work.time(Step::Evaluate);
+            stats.object_bytes += bytes;
+            shares.iter().try_for_each(|share| open.add(state, share, (frame, &lines), stats))?;
+        }
+        Ok(result)
     }
 }
 

@@ -8,13 +8,14 @@ mod filter;
 mod job;
 mod lent;
 pub(crate) mod operator;
+mod pages;
 mod read;
 pub(crate) mod thin;
 
 use crate::request::budget::MemoryReservation;
 use crate::request::stats::QueryStats;
 use crate::sources::Sources;
-use skald_logql::exec::{Pipeline, Probe, Reduction, RequiredColumns};
+use skald_logql::exec::{Pipeline, Probe, Reduction, RequiredColumns, RowChoice};
 
 /// The stats and warnings of an evaluation.
 #[derive(Default)]
@@ -31,6 +32,7 @@ pub(crate) struct Reading {
     pub(crate) needs: RequiredColumns,
     pub(crate) probe: Probe,
     pub(crate) reduction: Reduction,
+    pub(crate) choice: RowChoice,
     pub(crate) laziness: Laziness,
 }
 
@@ -40,17 +42,18 @@ impl Reading {
             needs: pipeline.needs().clone(),
             probe: pipeline.block_probe().clone(),
             reduction: pipeline.reduction().clone(),
+            choice: pipeline.row_choice(),
             laziness,
         }
     }
 }
 
-/// Whether blocks are read whole, or frame by frame until the state is settled. The latter suits unfiltered queries with a small limit.
+/// Whether all rows are read, or the nearest first until the state is settled. The number is that of the entries that settle it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Laziness {
     Whole,
-    NewestFirst,
-    OldestFirst,
+    NewestFirst(usize),
+    OldestFirst(usize),
 }
 
 impl Outcome {

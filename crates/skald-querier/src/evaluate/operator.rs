@@ -1,6 +1,6 @@
 //! The trait through which every kind of query takes its rows.
 
-use crate::sources::unit::Unit;
+use crate::sources::fetch::BlockRef;
 use skald_logql::exec::{Batch, EvalError, Selection, Stats};
 use skald_model::Timestamp;
 
@@ -46,18 +46,18 @@ pub(crate) trait Operator: Sized + Send + 'static {
     }
 }
 
-/// Groups units into parts.
+/// Groups blocks into parts. Its states must never be settled, since a block that is passed over does not finish its part.
 ///
-/// Each part has its own states, which are handed over when its last unit is done. Parts usually finish one after another. Units without a
+/// Each part has its own states, which are handed over when its last block is done. Parts usually finish one after another. Units without a
 /// part share their states until the end.
 pub(crate) trait Evaluation: Send + Sync + 'static {
     type State: Operator;
 
-    fn part(&self, unit: &Unit) -> Option<usize>;
+    fn part(&self, block: &BlockRef) -> Option<usize>;
 
     fn new_state(&self, part: Option<usize>) -> Self::State;
 
-    /// Receives a finished part's states. `is_complete` is false if one of its units was unreadable. `rest` belongs to no part.
+    /// Receives a finished part's states. `is_complete` is false if one of its blocks was unreadable. `rest` belongs to no part.
     fn finish_part(&self, part: usize, states: Vec<Self::State>, is_complete: bool, rest: &mut Self::State) -> Result<(), EvalError>;
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Together<F>(pub(crate) F);
 impl<S: Operator, F: Fn() -> S + Send + Sync + 'static> Evaluation for Together<F> {
     type State = S;
 
-    fn part(&self, _unit: &Unit) -> Option<usize> {
+    fn part(&self, _block: &BlockRef) -> Option<usize> {
         None
     }
 

@@ -1,33 +1,57 @@
-//! Evaluates sources in parallel: blocks are fetched, then decoded and evaluated on the CPU pool, a bounded number at a time.
+//! Evaluates units in **rounds**. The pages of a round are fetched together, in few reads, and then evaluated by jobs on the CPU pool.
 //!
-//! Memory for fetching and decoding is reserved from the query's budget up front; state growth is charged after each unit. Jobs check for
-//! cancellation every few thousand rows.
+//! Several rounds are under way at once, however few threads there are, unless the query can stop early: then each round waits for the one
+//! before, and is larger. Stored bytes are reserved from the query's budget before they are fetched, decoded ones before they are decoded,
+//! and the growth of states after each unit. Jobs check for cancellation every few thousand rows.
 
-use super::job::{LazyBlock, Shared};
+use super::block::OpenBlock;
+use super::job::{Fetched, Shared};
 use super::operator::{Evaluation, Operator, Together};
+use super::pages::PagePlanner;
 use super::{Laziness, Outcome, Reading, filter};
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
-use crate::sources::fetch::{self, BlockRef, Fetch, FramesOf, RawBlock};
+use crate::sources::fetch::{BlockRef, Fetch, Pages};
 use crate::sources::reader::Reader;
 use crate::sources::unit::Unit;
-use skald_block::{Extent, FrameEntry};
-use skald_logql::exec::RequiredColumns;
-use skald_model::Timestamp;
-use skald_store::ReadError;
+use futures::{StreamExt, TryStreamExt, stream};
+use rustc_hash::FxHashMap;
+use skald_block::Extent;
+use skald_store::OpenObject;
+use std::collections::VecDeque;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 use tracing::{Instrument, instrument};
 
+/// Stored bytes per round, and rounds under way, where the budget allows. A single unit may exceed the former.
+const ROUND_BYTES: u64 = 2 << 20;
+const ROUNDS_MAX: u64 = 16;
+/// Objects that a round reads at once.
+const OBJECTS_MAX: usize = 32;
+/// Blocks in the first round of a query that can stop early: if choosing rows needs their lines, and if not.
+const FIRST_SEARCHED: usize = 16;
+const FIRST_TIMED: usize = 64;
+/// Each of its rounds has this many times the blocks of the one before.
+const GROWTH: usize = 8;
 /// Maximum raw row bytes per job. A single unit may exceed it.
 const JOB_BYTES: u64 = 4 << 20;
 /// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
 /// Work is split into at least this many jobs for each thread, so that they finish at about the same time.
 const JOBS_PER_THREAD: u64 = 3;
-/// A job's memory use, excluding its state, as a multiple of its raw row bytes. Covers stored bytes, decoded rows and parsing copies.
-const JOB_HOLDS: u64 = 8;
-/// Maximum number of concurrent block reads per job.
-const FETCHES_MAX: usize = 8;
+/// What evaluating a unit holds, excluding its state, as a multiple of its raw bytes: decoded rows and parsing copies.
+const UNIT_HOLDS: u64 = 8;
+
+/// A unit with the pages to begin with.
+type Planned = (Unit, Vec<Extent>);
+
+/// One evaluation of many units.
+struct Rounds<'a, E: Evaluation> {
+    reader: &'a Reader,
+    shared: Arc<Shared<E>>,
+    /// A permit for each job that may be on the pool.
+    jobs: Semaphore,
+}
 
 impl Reader {
     /// Evaluates `units` in order, several at a time. Returns the states for the caller to merge. They stay charged to the
@@ -49,7 +73,7 @@ impl Reader {
     /// The units that may have a match.
     pub(crate) fn skip(&self, mut units: Vec<Unit>, reading: &Reading) -> (Vec<Unit>, Outcome) {
         let (mut outcome, _timer) = (Outcome::default(), self.work.time(Step::Filters));
-        filter::skip_by_bounds(&mut units, reading.reduction.fields(), &mut outcome.stats);
+        filter::skip_by_bounds(&mut units, reading, &mut outcome.stats);
         (units, outcome)
     }
 
@@ -62,102 +86,197 @@ impl Reader {
         evaluation: Arc<E>,
         outcome: Outcome,
     ) -> Result<(Vec<E::State>, Outcome), QueryError> {
-        use futures::TryStreamExt;
-        let (at_once, job_bytes) = self.jobs(units.iter().map(|unit| unit.weight(&reading.needs)).sum());
+        let largest = units.iter().map(|unit| unit.weight(&reading.needs)).max().unwrap_or(0);
+        let jobs = (self.work.budget().limit() / 2 / (UNIT_HOLDS * largest).max(1)).clamp(1, 2 * self.pool.threads() as u64);
         let shared = Arc::new(Shared::new(evaluation, &units, reading, &self.work, outcome));
-        let jobs = futures::stream::iter(into_jobs(units, shared.is_lazy(), job_bytes, shared.needs()).into_iter().map(Ok));
-        jobs.try_for_each_concurrent(at_once, |job| self.run_job(job, shared.clone())).await?;
-        Ok(shared.take_result())
-    }
-
-    /// Returns the job concurrency and the raw bytes per job, chosen to keep the pool busy within half of the budget. `bytes` is the total;
-    /// a small total is also spread over the threads.
-    fn jobs(&self, bytes: u64) -> (usize, u64) {
-        let half = self.work.budget().limit() / 2;
-        let share = (bytes / (JOBS_PER_THREAD * self.pool.threads() as u64)).max(SHARE_MIN);
-        let job_bytes = JOB_BYTES.min(half / JOB_HOLDS).min(share);
-        let fit = half / (JOB_HOLDS * job_bytes).max(1);
-        (usize::try_from(fit).unwrap_or(usize::MAX).clamp(1, self.pool.threads() * 2), job_bytes)
-    }
-
-    async fn run_job<E: Evaluation>(&self, job: Vec<Unit>, shared: Arc<Shared<E>>) -> Result<(), QueryError> {
-        use futures::{StreamExt, TryStreamExt};
-        self.work.check()?;
-        let is_wanted = |unit: &Unit| {
-            let (min, max) = unit.time_span();
-            !shared.is_settled(min, max)
-        };
-        let wanted: Vec<Unit> = job.into_iter().filter(is_wanted).collect();
-        let fetching = futures::stream::iter(wanted).map(|unit| self.fetch(unit, &shared)).buffered(FETCHES_MAX);
-        let fetched: Vec<(Unit, Option<RawBlock>)> = fetching.try_collect().await?;
-        let (steps, on_pool) = (if shared.has_nothing_to_decode(&fetched) { fetched.len() } else { usize::MAX }, shared.clone());
-        let lazy = self.work.steps(steps, move || on_pool.evaluate(fetched)).await?;
-        for block in lazy {
-            self.read_frames(block, &shared).await?;
+        let rounds = Rounds { reader: self, shared, jobs: Semaphore::new(jobs as usize) };
+        match rounds.shared.reading().laziness {
+            Laziness::Whole => rounds.side_by_side(units).await?,
+            Laziness::NewestFirst(_) | Laziness::OldestFirst(_) => rounds.in_turn(units.into()).await?,
         }
-        Ok(())
-    }
-
-    /// Fetches the parts of its block that a unit needs. The block is `None` for an in-memory chunk or after a read error.
-    async fn fetch<E: Evaluation>(&self, unit: Unit, shared: &Shared<E>) -> Result<(Unit, Option<RawBlock>), QueryError> {
-        let Unit::Block { block, runs } = &unit else { return Ok((unit, None)) };
-        let extents = fetch::extents_needed(block.entry(), shared.needs(), &FramesOf(&shared.rows_at_once(runs)));
-        let raw = self.fetch_parts(block, &extents, shared).await?.inspect_err(|error| shared.warn(error));
-        Ok((unit, raw.ok()))
-    }
-
-    async fn fetch_parts<E: Evaluation>(
-        &self,
-        block: &BlockRef,
-        extents: &[&Extent],
-        shared: &Shared<E>,
-    ) -> Result<Result<RawBlock, ReadError>, QueryError> {
-        let _timer = self.work.time(Step::Fetch);
-        let _store = self.work.reads_store();
-        let read = Fetch::new(&self.work, block.entry(), extents)?.read(&self.catalog, &block.open);
-        let raw = read.instrument(shared.reading().clone()).await;
-        Ok(raw.inspect(|raw| shared.note_fetched(raw.bytes)))
-    }
-
-    /// Reads a block's frames in query direction until the state is settled.
-    async fn read_frames<E: Evaluation>(&self, (block, frames): LazyBlock, shared: &Arc<Shared<E>>) -> Result<(), QueryError> {
-        let block = Arc::new(block);
-        let mut frames: Vec<(Timestamp, Timestamp, FrameEntry)> =
-            frames.into_iter().filter_map(|frame| block.time_span(&frame).map(|(min, max)| (min, max, frame))).collect();
-        match shared.laziness() {
-            Laziness::OldestFirst => frames.sort_by_key(|(min, _, _)| *min),
-            Laziness::NewestFirst | Laziness::Whole => frames.sort_by_key(|(_, max, _)| std::cmp::Reverse(*max)),
-        }
-        for (min, max, frame) in frames {
-            if shared.is_settled(min, max) {
-                continue;
-            }
-            let raw = match self.fetch_parts(&block.block, &[&frame.extent], shared).await? {
-                Ok(raw) => raw,
-                Err(error) => {
-                    shared.warn(&error);
-                    continue;
-                }
-            };
-            let (on_pool, of_block) = (shared.clone(), block.clone());
-            let evaluate = move || on_pool.evaluate_frame(&of_block, &frame, &raw);
-            self.work.on_pool(evaluate).await?;
-        }
-        Ok(())
+        Ok(rounds.shared.take_result())
     }
 }
 
-/// Groups neighbouring units so that small ones share a job.
-fn into_jobs(units: Vec<Unit>, lazy: bool, job_bytes: u64, needs: &RequiredColumns) -> Vec<Vec<Unit>> {
-    let (mut jobs, mut bytes) = (Vec::<Vec<Unit>>::new(), u64::MAX);
-    for unit in units {
-        let size = unit.weight(needs);
-        if bytes.saturating_add(size) > job_bytes || lazy {
-            jobs.push(Vec::new());
-            bytes = 0;
-        }
-        bytes += size;
-        jobs.last_mut().expect("the first unit makes one").push(unit);
+impl<E: Evaluation> Rounds<'_, E> {
+    /// Stored bytes that the query may hold at once.
+    fn room(&self) -> u64 {
+        (self.reader.work.budget().limit() / 8).min(ROUND_BYTES * ROUNDS_MAX)
     }
-    jobs
+
+    async fn side_by_side(&self, units: Vec<Unit>) -> Result<(), QueryError> {
+        let (mut planner, mut units) = (PagePlanner::new(self.shared.reading()), VecDeque::from(units));
+        let at_once = (self.room() / ROUND_BYTES).max(2);
+        let rounds = std::iter::from_fn(|| self.next_round(&mut planner, &mut units, usize::MAX, self.room() / at_once));
+        stream::iter(rounds.map(Ok))
+            .try_for_each_concurrent(at_once as usize, |round| async { self.build(self.choose(round).await?).await.map(drop) })
+            .await
+    }
+
+    async fn in_turn(&self, mut units: VecDeque<Unit>) -> Result<(), QueryError> {
+        let (reading, mut planner) = (self.shared.reading(), PagePlanner::new(self.shared.reading()));
+        // Rows in memory are the newest, and may make every block needless.
+        let in_memory = units.iter().take_while(|unit| matches!(unit, Unit::Memory { .. })).count();
+        self.choose(units.drain(..in_memory).map(|unit| (unit, Vec::new())).collect()).await?;
+        let mut blocks = if reading.choice.searches_lines() || reading.reduction.fields().is_some() { FIRST_SEARCHED } else { FIRST_TIMED };
+        let mut may_guess = true;
+        loop {
+            self.shared.join_states().await?;
+            let Some(round) = self.next_round(&mut planner, &mut units, blocks, self.room()) else { return Ok(()) };
+            let mut chosen = self.choose(round).await?;
+            // If the nearest chosen rows all match, the others need not be built.
+            if let Some(is_near) = may_guess.then(|| nearest(&chosen, reading.laziness)).flatten() {
+                let far: Vec<_> = chosen.iter_mut().map(|block| block.split_wanted(&is_near)).collect();
+                let mut far: FxHashMap<_, _> = chosen.iter().map(|block| block.block.key()).zip(far).collect();
+                chosen = self.build(chosen).await?;
+                chosen.iter_mut().for_each(|block| block.wanted = far.remove(&block.block.key()).unwrap_or_default());
+                self.shared.join_states().await?;
+                may_guess = !chosen.iter().any(|block| self.shared.wants(block));
+            }
+            self.build(chosen).await?;
+            blocks = blocks.saturating_mul(GROWTH);
+        }
+    }
+
+    /// Takes the next units that can still change the result: up to so many blocks, and stored bytes.
+    fn next_round(&self, planner: &mut PagePlanner<'_>, units: &mut VecDeque<Unit>, blocks: usize, bytes: u64) -> Option<Vec<Planned>> {
+        let (mut round, mut blocks, mut bytes) = (Vec::new(), blocks, bytes);
+        while blocks > 0 {
+            let Some(unit) = units.pop_front() else { break };
+            let (min, max) = unit.time_span();
+            if self.shared.is_settled(min, max) {
+                continue;
+            }
+            let Unit::Block { block, runs } = &unit else {
+                round.push((unit, Vec::new()));
+                continue;
+            };
+            let (entry, rows) = (block.entry(), runs.iter().map(|run| run.run.row_range()).collect::<Vec<_>>());
+            let mut pages = planner.all(entry, &rows);
+            let mut len: u64 = pages.iter().map(|page| u64::from(page.stored_len)).sum();
+            if self.shared.reading().has_two_steps() {
+                // Between the steps, the block holds its times.
+                len += 12 * u64::from(entry.rows);
+                pages = planner.first(entry, &rows);
+            }
+            if len > bytes && !round.is_empty() {
+                units.push_front(unit);
+                break;
+            }
+            (blocks, bytes) = (blocks - 1, bytes.saturating_sub(len));
+            round.push((unit, pages));
+        }
+        (!round.is_empty()).then_some(round)
+    }
+
+    /// The first step. Returns the blocks that have a second one.
+    async fn choose(&self, round: Vec<Planned>) -> Result<Vec<OpenBlock>, QueryError> {
+        let of_blocks =
+            round.iter().filter_map(|(unit, pages)| if let Unit::Block { block, .. } = unit { Some((block, &pages[..])) } else { None });
+        let fetched = self.fetch(of_blocks.collect()).await?;
+        let with_pages = |(unit, _): Planned| match &unit {
+            Unit::Block { block, .. } => Fetched { pages: fetched[&block.key().0].clone(), unit },
+            Unit::Memory { .. } => Fetched { pages: None, unit },
+        };
+        let units: Vec<Fetched> = round.into_iter().map(with_pages).collect();
+        drop(fetched);
+        self.run(units, |fetched| fetched.unit.weight(&self.shared.reading().needs), Shared::choose).await
+    }
+
+    /// The second step. Returns the blocks that are still readable.
+    async fn build(&self, blocks: Vec<OpenBlock>) -> Result<Vec<OpenBlock>, QueryError> {
+        let (mut blocks, mut idle): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|block| self.shared.wants(block));
+        let mut planner = PagePlanner::new(self.shared.reading());
+        let mut missing = |block: &OpenBlock| {
+            let mut pages = planner.all(block.block.entry(), &block.wanted_spans());
+            pages.retain(|page| block.page(page).is_empty());
+            pages
+        };
+        let missing: Vec<Vec<Extent>> = blocks.iter().map(&mut missing).collect();
+        let fetched = self.fetch(blocks.iter().zip(&missing).map(|(block, pages)| (&block.block, &pages[..])).collect()).await?;
+        for block in &mut blocks {
+            match &fetched[&block.block.key().0] {
+                Some(pages) => block.pages.push(pages.clone()),
+                None => block.pages.clear(),
+            }
+        }
+        drop(fetched);
+        // A block costs a little however few of its rows are built.
+        let weight = |block: &OpenBlock| {
+            let entry = block.block.entry();
+            u64::from(entry.line_bytes) * (8 * block.wanted_len() as u64 + u64::from(entry.rows)) / (8 * u64::from(entry.rows))
+        };
+        idle.extend(self.run(blocks, weight, Shared::build).await?);
+        Ok(idle)
+    }
+
+    /// Fetches pages of blocks, with one call for each object. An object that cannot be read has `None`, and a warning for each block.
+    async fn fetch(&self, blocks: Vec<(&BlockRef, &[Extent])>) -> Result<FxHashMap<u64, Option<Arc<Pages>>>, QueryError> {
+        let mut objects = Vec::<(Arc<OpenObject>, usize, Vec<Extent>)>::new();
+        let mut places = FxHashMap::default();
+        for (block, pages) in blocks {
+            let at = *places.entry(block.key().0).or_insert(objects.len());
+            objects.extend((at == objects.len()).then(|| (block.open.clone(), 0, Vec::new())));
+            objects[at].1 += 1;
+            objects[at].2.extend_from_slice(pages);
+        }
+        if objects.is_empty() {
+            return Ok(FxHashMap::default());
+        }
+        let Reader { work, catalog, .. } = self.reader;
+        work.check()?;
+        let (_timer, _store) = (work.time(Step::Fetch), work.reads_store());
+        let fetch = |(open, blocks, pages): (Arc<OpenObject>, usize, Vec<Extent>)| async move {
+            let fetch = Fetch::of_pages(work, pages)?;
+            let bytes = fetch.bytes();
+            let read = fetch.read(catalog, &open).instrument(self.shared.span().clone()).await;
+            let read =
+                read.inspect(|_| self.shared.note_fetched(bytes)).inspect_err(|error| (0..blocks).for_each(|_| self.shared.warn(error)));
+            Ok((open.object.id(), read.ok().map(Arc::new)))
+        };
+        stream::iter(objects).map(fetch).buffer_unordered(OBJECTS_MAX).try_collect().await
+    }
+
+    /// Runs `step` on neighbouring items together, in enough jobs to keep the pool busy. The results stay in order.
+    async fn run<T: Send + 'static>(
+        &self,
+        items: Vec<T>,
+        weight: impl Fn(&T) -> u64,
+        step: fn(&Shared<E>, Vec<T>) -> Result<Vec<OpenBlock>, QueryError>,
+    ) -> Result<Vec<OpenBlock>, QueryError> {
+        let threads = self.reader.pool.threads();
+        let job_bytes = (items.iter().map(&weight).sum::<u64>() / (JOBS_PER_THREAD * threads as u64)).clamp(SHARE_MIN, JOB_BYTES);
+        let (mut jobs, mut bytes) = (Vec::<Vec<T>>::new(), u64::MAX);
+        for item in items {
+            let size = weight(&item);
+            if bytes.saturating_add(size) > job_bytes {
+                jobs.push(Vec::new());
+                bytes = 0;
+            }
+            bytes += size;
+            jobs.last_mut().expect("the first item makes one").push(item);
+        }
+        let run = |(at, job): (usize, Vec<T>)| async move {
+            let (_permit, shared) = (self.jobs.acquire().await, self.shared.clone());
+            Ok::<_, QueryError>((at, self.reader.work.on_pool(move || step(&shared, job)).await?))
+        };
+        let mut done: Vec<_> = stream::iter(jobs.into_iter().enumerate()).map(run).buffer_unordered(2 * threads).try_collect().await?;
+        done.sort_unstable_by_key(|(at, _)| *at);
+        Ok(done.into_iter().flat_map(|(_, blocks)| blocks).collect())
+    }
+}
+
+/// A test for the times of as many of the chosen rows as the query wants. `None` if there are not many more.
+fn nearest(blocks: &[OpenBlock], laziness: Laziness) -> Option<impl Fn(i64) -> bool + use<>> {
+    let (limit, flip) = match laziness {
+        Laziness::Whole => return None,
+        Laziness::OldestFirst(limit) => (limit, 0),
+        // The complement reverses the order.
+        Laziness::NewestFirst(limit) => (limit, !0),
+    };
+    (blocks.iter().map(OpenBlock::wanted_len).sum::<usize>() / 2 > limit).then(|| {
+        let mut ranks: Vec<i64> = blocks.iter().flat_map(OpenBlock::wanted_times).map(|time| time ^ flip).collect();
+        let last = *ranks.select_nth_unstable(limit).1;
+        move |time: i64| time ^ flip <= last
+    })
 }

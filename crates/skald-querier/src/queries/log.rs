@@ -118,8 +118,8 @@ async fn in_order(work: &Work, mut sources: Sources, direction: Direction) -> Re
 fn reading(plan: &LogPlan) -> Reading {
     let laziness = match (plan.stops_at_limit(), plan.direction()) {
         (false, _) => Laziness::Whole,
-        (true, Direction::Forward) => Laziness::OldestFirst,
-        (true, Direction::Backward) => Laziness::NewestFirst,
+        (true, Direction::Forward) => Laziness::OldestFirst(plan.limit()),
+        (true, Direction::Backward) => Laziness::NewestFirst(plan.limit()),
     };
     Reading::of(plan.pipeline(), laziness)
 }

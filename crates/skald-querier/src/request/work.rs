@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use skald_logql::exec::{Bounds, EvalError};
 use skald_model::seam::{Clock, CpuPool, run_steps};
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -23,8 +23,6 @@ pub(crate) struct Work {
 
 struct Inner {
     cancelled: AtomicBool,
-    /// Bytes of blocks.
-    read: AtomicU64,
     budget: Budget,
     pool: Arc<dyn CpuPool>,
     record: Record,
@@ -42,7 +40,6 @@ impl Work {
         Work {
             inner: Arc::new(Inner {
                 cancelled: AtomicBool::new(false),
-                read: AtomicU64::new(0),
                 budget,
                 pool,
                 record,
@@ -70,11 +67,6 @@ impl Work {
     /// [`QueryError::Cancelled`]
     pub(crate) fn check(&self) -> Result<(), QueryError> {
         if self.inner.cancelled.load(Ordering::Relaxed) { Err(QueryError::Cancelled) } else { Ok(()) }
-    }
-
-    /// Counts a read of a block, and returns the bytes of those before it.
-    pub(crate) fn note_read(&self, bytes: u64) -> u64 {
-        self.inner.read.fetch_add(bytes, Ordering::Relaxed)
     }
 
     pub(crate) fn budget(&self) -> &Budget {

@@ -7,7 +7,8 @@ use crate::sources::unit::units;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, Selection, Selector, Stats, StreamPolicy,
+    Batch, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection, Selector, Stats,
+    StreamPolicy,
 };
 use skald_logql::plan::{LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
@@ -107,7 +108,7 @@ fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
     }
     let probes: Vec<Probe> = leaves.iter().map(|leaf| leaf.pipeline().block_probe().clone()).collect();
     let probe = probes.iter().find(|probe| probe.is_anything()).cloned().unwrap_or(Probe::Any(probes));
-    Reading { needs, probe, reduction: Reduction::None, laziness: Laziness::Whole }
+    Reading { needs, probe, reduction: Reduction::None, choice: RowChoice::default(), laziness: Laziness::Whole }
 }
 
 /// The state of each leaf; `None` once it has failed.

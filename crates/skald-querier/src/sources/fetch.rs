@@ -3,24 +3,20 @@
 use crate::request::budget::{BudgetError, MemoryReservation};
 use crate::request::work::Work;
 use bytes::Bytes;
-use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, ObjectSection, PartBytes};
+use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, ObjectSection};
 use skald_logql::exec::{LineNeed, RequiredColumns};
 use skald_model::{Column, Rows};
 use skald_store::{Catalog, OpenObject, ReadError};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Parts at most this far apart are fetched in one read, including the gap.
-const GAP_MAX: u64 = 16 * 1024;
-/// Only the first reads of a query are cached, so that a scan neither pays for the cache nor empties it.
-const CACHED_PER_QUERY: u64 = 8 << 20;
+/// Pages at most this far apart are fetched in one read, including the gap. A bucket joins reads further.
+const GAP_MAX: u64 = 2 << 10;
 
-/// The fetched parts of one block. They and their decoded form stay charged to the budget until this is dropped.
-pub(crate) struct RawBlock {
-    parts: Vec<(u64, Bytes)>,
-    pub(crate) bytes: u64,
-    /// Whether the parts are from the cache, which takes only intact ones.
-    is_verified: bool,
+/// Pages of one object as they are stored. They stay charged to the budget until this is dropped.
+pub(crate) struct Pages {
+    /// Ascending, with their offsets.
+    reads: Vec<(u64, Bytes)>,
     _held: MemoryReservation,
 }
 
@@ -57,79 +53,74 @@ pub(crate) fn extents_needed<'a>(block: &'a BlockEntry, needs: &RequiredColumns,
         extents.push(&block.line_lengths);
     }
     extents.extend(block.frames.iter().filter(|frame| frames.wants(needs, frame)).map(|frame| &frame.extent));
+    extents.extend(block.fields.iter().filter(|_| block.frames.iter().any(|frame| frames.wants(needs, frame))).map(|field| &field.extent));
     extents.extend(block.columns.iter().filter(|column| needs.columns.contains(&column.name)).map(|column| &column.extent));
     extents
 }
 
-/// A planned read of a block's parts, with nearby ranges coalesced.
+/// A planned read of pages of one object, with neighbours joined.
 pub(crate) struct Fetch {
     extents: Vec<Extent>,
     ranges: Vec<Range<u64>>,
-    bytes: u64,
-    read_before: u64,
     held: MemoryReservation,
 }
 
 impl Fetch {
-    /// Reserves memory for the parts in both stored and decoded form.
-    pub(crate) fn new(work: &Work, block: &BlockEntry, extents: &[&Extent]) -> Result<Self, BudgetError> {
-        let mut ranges: Vec<Range<u64>> = extents.iter().map(|extent| extent.range()).collect();
-        ranges.sort_by_key(|range| range.start);
-        let mut joined: Vec<Range<u64>> = Vec::new();
-        for range in ranges {
-            match joined.last_mut() {
+    /// Reserves memory for the stored bytes.
+    pub(crate) fn of_pages(work: &Work, mut extents: Vec<Extent>) -> Result<Self, BudgetError> {
+        extents.sort_unstable_by_key(|extent| extent.offset);
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for range in extents.iter().map(Extent::range) {
+            match ranges.last_mut() {
                 Some(last) if range.start <= last.end + GAP_MAX => last.end = last.end.max(range.end),
-                _ => joined.push(range),
+                _ => ranges.push(range),
             }
         }
-        let bytes = joined.iter().map(|range| range.end - range.start).sum();
-        let decoded: u64 = extents.iter().map(|extent| decoded_bytes(extent, block)).sum();
-        let held = work.budget().hold(bytes + decoded)?;
-        Ok(Fetch {
-            extents: extents.iter().map(|extent| **extent).collect(),
-            ranges: joined,
-            bytes,
-            read_before: work.note_read(bytes),
-            held,
-        })
+        let held = work.budget().hold(ranges.iter().map(|range| range.end - range.start).sum())?;
+        Ok(Fetch { extents, ranges, held })
     }
 
-    pub(crate) async fn read(self, catalog: &Catalog, open: &OpenObject) -> Result<RawBlock, ReadError> {
-        let Fetch { extents, ranges, bytes, read_before, held } = self;
-        if let Some(parts) = extents.iter().map(|extent| Some((extent.offset, catalog.cached_part(&open.object, extent)?))).collect() {
-            return Ok(RawBlock { parts, bytes, is_verified: true, _held: held });
-        }
+    /// Reserves memory for pages of one block in both stored and decoded form.
+    pub(crate) fn new(work: &Work, block: &BlockEntry, extents: &[&Extent]) -> Result<Self, BudgetError> {
+        let mut fetch = Fetch::of_pages(work, extents.iter().map(|extent| **extent).collect())?;
+        fetch.held.grow(extents.iter().map(|extent| decoded_bytes(extent, block)).sum())?;
+        Ok(fetch)
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.ranges.iter().map(|range| range.end - range.start).sum()
+    }
+
+    pub(crate) async fn read(self, catalog: &Catalog, open: &OpenObject) -> Result<Pages, ReadError> {
+        let Fetch { extents, ranges, held } = self;
         let starts: Vec<u64> = ranges.iter().map(|range| range.start).collect();
-        let at = |read: &[Bytes]| starts.iter().copied().zip(read.iter().cloned()).collect::<Vec<_>>();
+        let placed = |read: &[Bytes]| starts.iter().copied().zip(read.iter().cloned()).collect::<Vec<_>>();
         let are_whole = |read: &[Bytes]| {
-            let parts = at(read);
-            extents.iter().all(|extent| extent.check(part(&parts, extent)).is_ok())
+            let reads = placed(read);
+            extents.iter().all(|extent| extent.check(page(&reads, extent)).is_ok())
         };
-        let read = catalog.read_checked(&open.object, ranges, are_whole).await?;
-        let parts = at(&read);
-        if read_before < CACHED_PER_QUERY {
-            extents.iter().for_each(|extent| catalog.cache_part(&open.object, extent, part(&parts, extent)));
-        }
-        Ok(RawBlock { parts, bytes, is_verified: false, _held: held })
+        let read = if ranges.is_empty() { Vec::new() } else { catalog.read_checked(&open.object, ranges, are_whole).await? };
+        Ok(Pages { reads: placed(&read), _held: held })
     }
 }
 
-/// Rough upper bound on a part's decoded size, including any decompression buffer and per-row numbers.
-fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
+/// Rough upper bound on a page's decoded size, including any decompression buffer and per-row numbers.
+pub(crate) fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
     let (raw, rows) = (u64::from(extent.raw_len), u64::from(block.rows));
     match extent.part {
         // The lines, plus their values and the values' offsets.
         ObjectSection::Lines { .. } if extent.codec == Codec::Columnar => 2 * raw,
         ObjectSection::Lines { .. } => raw,
+        ObjectSection::Field { .. } => 0,
         ObjectSection::Timestamps { .. } => raw + 8 * rows,
-        _ => 2 * raw + 4 * rows,
+        _ => 4 * raw + 4 * rows,
     }
 }
 
-impl RawBlock {
-    pub(crate) fn part(&self, extent: &Extent) -> PartBytes<'_> {
-        let bytes = part(&self.parts, extent);
-        PartBytes { bytes, is_verified: self.is_verified && !bytes.is_empty() }
+impl Pages {
+    /// The bytes of a page; none if it was not fetched.
+    pub(crate) fn get(&self, extent: &Extent) -> &[u8] {
+        page(&self.reads, extent)
     }
 
     /// Decodes what was read of `block`.
@@ -140,41 +131,24 @@ impl RawBlock {
         needs: &RequiredColumns,
         frames: &FramesOf<'_>,
     ) -> Result<BlockColumns, FormatError> {
-        let timestamps = decoder.timestamps(block, self.part(&block.timestamps))?;
-        let line_ends = match needs.lines {
-            LineNeed::None => Vec::new(),
-            // Decoding a columnar frame yields the line ends anyway.
-            LineNeed::Bytes if frames.0.is_empty() && block.frames.iter().all(|frame| frame.extent.codec == Codec::Columnar) => Vec::new(),
-            LineNeed::Lengths | LineNeed::Bytes => decoder.line_ends(block, self.part(&block.line_lengths))?,
-        };
+        let timestamps = decoder.timestamps(block, self.get(&block.timestamps))?;
+        let line_ends = if needs.lines == LineNeed::None { Vec::new() } else { decoder.line_ends(block, self.get(&block.line_lengths))? };
         let wanted = block.frames.iter().filter(|frame| frames.wants(needs, frame));
-        let mut lines = |frame: &FrameEntry| self.decode_frame(decoder, frame, frames.bytes_of(frame, &line_ends));
+        let mut lines = |frame: &FrameEntry| decoder.frame(block, frame, |extent| self.get(extent), frames.bytes_of(frame, &line_ends));
         let frames = wanted.map(|frame| Ok((*frame, lines(frame)?))).collect::<Result<_, _>>()?;
         let columns = block.columns.iter().filter(|column| needs.columns.contains(&column.name));
-        let columns = columns.map(|column| decoder.column(block, column, self.part(&column.extent))).collect::<Result<_, _>>()?;
+        let columns = columns.map(|column| decoder.column(block, column, self.get(&column.extent), None)).collect::<Result<_, _>>()?;
         Ok(BlockColumns { timestamps, line_ends, frames, columns })
-    }
-
-    /// Decodes at least the first `len` bytes of a frame of lines.
-    pub(crate) fn decode_frame(&self, decoder: &mut Decoder, frame: &FrameEntry, len: usize) -> Result<Vec<u8>, FormatError> {
-        decoder.frame_start(frame, self.part(&frame.extent), len)
     }
 }
 
-/// Finds a part's bytes in the fetched ranges.
-fn part<'a>(parts: &'a [(u64, Bytes)], extent: &Extent) -> &'a [u8] {
-    let range = extent.range();
-    let holds = |start: u64, bytes: &Bytes| start <= range.start && range.end <= start + bytes.len() as u64;
-    let found = parts.iter().find(|(start, bytes)| holds(*start, bytes));
-    found.map_or(&[], |(start, bytes)| &bytes[(range.start - start) as usize..(range.end - start) as usize])
+fn page<'a>(reads: &'a [(u64, Bytes)], extent: &Extent) -> &'a [u8] {
+    let before = reads[..reads.partition_point(|(start, _)| *start <= extent.offset)].last();
+    let bytes = before.and_then(|(start, bytes)| bytes.get((extent.offset - start) as usize..)?.get(..extent.stored_len as usize));
+    bytes.unwrap_or_default()
 }
 
 impl BlockColumns {
-    /// Ends of the lines of `frame`, counted from its first byte.
-    pub(crate) fn frame_line_ends(&self, frame: &FrameEntry) -> Vec<u32> {
-        self.line_ends[frame.row_range()].iter().map(|end| end - frame.line_start).collect()
-    }
-
     /// The lines of `rows`, whose frames must have been decoded.
     pub(crate) fn lines(&self, rows: Range<usize>) -> impl Iterator<Item = &[u8]> {
         self.frames.iter().flat_map(move |(frame, bytes)| {
@@ -206,36 +180,12 @@ impl BlockRef {
         &self.open.footer.blocks[self.number as usize]
     }
 
+    /// The id of its object, and its number there.
+    pub(crate) fn key(&self) -> (u64, u32) {
+        (self.open.object.id(), self.number)
+    }
+
     pub(crate) fn damaged(&self, source: FormatError) -> ReadError {
         ReadError::Damaged { path: self.open.object.path.clone(), source }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::{World, tenant};
-    use futures::executor::block_on;
-    use skald_model::{Day, Timestamp};
-    use skald_store::TableId;
-
-    #[test]
-    fn intact_parts_from_the_first_reads_of_a_query_are_cached() {
-        let mut world = World::caching(1 << 20, Default::default(), Default::default(), Default::default());
-        world.store(&tenant("t"), &[(skald_testkit::labels(&[("app", "a")]), skald_testkit::rows(&[(1, "one")]))], 1 << 20);
-        let work = || crate::request::work::tests::work(1 << 20);
-        let table = block_on(world.catalog.table(&TableId { tenant: tenant("t"), day: Day::of(Timestamp(1)) })).expect("it was stored");
-        let open = block_on(world.catalog.open_object(&table.objects[0], work().pool().as_ref())).expect("it is intact");
-        let (block, part) = (&open.footer.blocks[0], &open.footer.blocks[0].timestamps);
-        world.catalog.cache_part(&open.object, part, &vec![0xff; part.stored_len as usize]);
-        world.store.take_reads();
-        let reads = |read_before| {
-            let work = work();
-            work.note_read(read_before);
-            let raw = block_on(Fetch::new(&work, block, &[part]).expect("it fits").read(&world.catalog, &open)).expect("it is there");
-            assert!(part.check(raw.part(part).bytes).is_ok());
-            world.store.take_reads().len()
-        };
-        assert_eq!([CACHED_PER_QUERY, 0, 0, CACHED_PER_QUERY].map(reads), [1, 1, 0, 0]);
     }
 }

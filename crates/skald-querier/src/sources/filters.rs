@@ -3,8 +3,8 @@
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
 use rustc_hash::FxHashMap;
-use skald_block::{BlockEntry, FilterQuery};
-use skald_logql::exec::Probe;
+use skald_block::{BlockEntry, BlockSet, FilterQuery, Syntax};
+use skald_logql::exec::{FieldParser, Probe};
 use skald_runtime::chain;
 use skald_store::OpenObject;
 use std::ops::Range;
@@ -40,6 +40,7 @@ pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&st
         Probe::All(members) => FilterQuery::And(each(members)),
         Probe::Any(members) => FilterQuery::Or(each(members)),
         Probe::Contains { literal, ignore_case } => FilterQuery::Contains { literal: literal.clone(), ignore_case: *ignore_case },
+        Probe::FieldEquals { parser, value } => FilterQuery::FieldEquals { syntax: syntax_of(*parser), value: value.clone().into_bytes() },
         Probe::MetadataEquals { name, .. } | Probe::HasMetadata { name } => match (Meaning::of(name, block, is_label(name)), probe) {
             (Meaning::Absent, _) => nothing,
             (Meaning::Metadata, Probe::MetadataEquals { value, .. }) => {
@@ -48,6 +49,10 @@ pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&st
             (Meaning::Metadata | Meaning::Label, _) => anything,
         },
     }
+}
+
+pub(crate) fn syntax_of(parser: FieldParser) -> Syntax {
+    if parser == FieldParser::Json { Syntax::Json } else { Syntax::Logfmt }
 }
 
 /// Distinct filter queries, each with the blocks that it is for. Usually one serves a whole object.
@@ -87,7 +92,8 @@ impl Questions {
                 return Ok(passing);
             }
         };
-        let mut numbers: Vec<u32> = self.0.iter().flat_map(|(query, _)| filters.pages_needed(query)).collect();
+        let among = |blocks: &[Range<u32>]| BlockSet::of(passing.len(), blocks.iter().cloned().flatten());
+        let mut numbers: Vec<u32> = self.0.iter().flat_map(|(query, blocks)| filters.pages_needed(query, &among(blocks))).collect();
         let steps = numbers.len() * (1 + passing.len() / BLOCKS_PER_STEP);
         numbers.sort_unstable();
         numbers.dedup();

@@ -174,7 +174,10 @@ impl Machine {
     /// Runs this release from the next start on.
     pub fn install(&self, release: Release) {
         *self.release.lock() = release;
-        self.configure(|config| config.compactor.columnar_lines = release == Release::Current);
+        self.configure(|config| {
+            config.compactor.columnar_lines = release == Release::Current;
+            config.storage.object_version = if release == Release::Current { 4 } else { 3 };
+        });
     }
 
     /// Changes the configuration from the next start on.

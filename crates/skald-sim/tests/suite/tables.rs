@@ -174,7 +174,7 @@ impl History {
     }
 
     fn inspector(&self, store: Arc<LocalStore>, spawner: &SimSpawner) -> Inspector {
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Registry::default(), sizes);
         let catalog = spawner.run(Catalog::open(store.clone(), self.world.clock.clone(), sizes, metrics)).expect("the disk works");
         let random = Arc::new(SeededRandom::new(self.random.next_u64()));

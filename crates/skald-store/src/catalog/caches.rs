@@ -4,7 +4,6 @@ use super::{DataObject, OpenObject};
 use crate::ObjectStore;
 use crate::cache::cache;
 use crate::table_index::{IndexCache, IndexMetrics};
-use bytes::Bytes;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -20,8 +19,6 @@ pub struct CacheSizes {
     pub footers: u64,
     /// Bytes of filter pages.
     pub pages: u64,
-    /// Bytes of parts of blocks.
-    pub parts: u64,
     /// Bytes of open index files.
     pub indexes: u64,
 }
@@ -31,8 +28,6 @@ pub(super) struct Caches {
     footers: Cache<(u64, FooterKind), FooterPart, HeapBytes>,
     /// By number.
     pages: Cache<(u64, u32), FilterPage, HeapBytes>,
-    /// Verified parts of blocks, by offset.
-    parts: Cache<(u64, u64), Bytes, HeapBytes>,
     indexes: Arc<IndexCache>,
     metrics: CacheMetrics,
 }
@@ -58,7 +53,6 @@ pub(super) struct CacheMetrics {
     footer_hits: Counter,
     footer_misses: Counter,
     page_bytes: Gauge,
-    part_bytes: Gauge,
     index: IndexMetrics,
 }
 
@@ -67,7 +61,6 @@ impl Caches {
         Caches {
             footers: cache(1024, sizes.footers, HeapBytes),
             pages: cache(4096, sizes.pages, HeapBytes),
-            parts: cache(4096, sizes.parts, HeapBytes),
             indexes: IndexCache::new(store, sizes.indexes, metrics.index.clone()),
             metrics,
         }
@@ -120,15 +113,6 @@ impl Caches {
         self.pages.insert((object.id, number), page);
         self.metrics.page_bytes.set(self.pages.weight() as i64);
     }
-
-    pub(super) fn part(&self, object: &DataObject, offset: u64) -> Option<Bytes> {
-        self.parts.get(&(object.id, offset))
-    }
-
-    pub(super) fn keep_part(&self, object: &DataObject, offset: u64, part: Bytes) {
-        self.parts.insert((object.id, offset), part);
-        self.metrics.part_bytes.set(self.parts.weight() as i64);
-    }
 }
 
 impl Drop for Caches {
@@ -149,7 +133,7 @@ impl CacheMetrics {
         registry.register("footer_cache_misses", "Footers read from the store", self.footer_misses.clone());
         registry.register("filter_cache_bytes", "Bytes of filter pages in the cache", self.page_bytes.clone());
         registry.register("filter_cache_bytes_limit", "Bytes of filter pages that the cache may hold", page_limit);
-        registry.register("block_cache_bytes", "Bytes of parts of blocks in the cache", self.part_bytes.clone());
+        registry.register("block_cache_bytes", "Always 0: blocks are not cached in memory", Gauge::<i64>::default());
         self.index.register(registry, sizes.indexes);
     }
 }
@@ -170,11 +154,5 @@ impl Weighter<(u64, FooterKind), FooterPart> for HeapBytes {
 impl Weighter<(u64, u32), FilterPage> for HeapBytes {
     fn weight(&self, _key: &(u64, u32), page: &FilterPage) -> u64 {
         page.heap_bytes() as u64 + 64
-    }
-}
-
-impl Weighter<(u64, u64), Bytes> for HeapBytes {
-    fn weight(&self, _key: &(u64, u64), part: &Bytes) -> u64 {
-        part.len() as u64 + 128
     }
 }

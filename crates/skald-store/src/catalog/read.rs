@@ -4,7 +4,7 @@ use super::caches::FooterPart;
 use super::{Catalog, DataObject, OpenObject, ReadError};
 use crate::{StoreError, TableId};
 use bytes::Bytes;
-use skald_block::{Extent, FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
+use skald_block::{FilterIndex, FilterPage, Footer, FormatError, Section, StreamTable, Trailer, WindowDigests};
 use skald_model::seam::{CpuPool, WorkDropped, run_on_pool};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -152,18 +152,6 @@ impl Catalog {
         let parts = self.read_ranges(object, ranges.clone()).await?;
         let is_damaged = self.may_read_copy(object) && !are_whole(&parts);
         if is_damaged && self.forget_copy(object).await { self.read_ranges(object, ranges).await } else { Ok(parts) }
-    }
-
-    /// A part of a block, if it is in memory.
-    pub fn cached_part(&self, object: &DataObject, extent: &Extent) -> Option<Bytes> {
-        self.caches.part(object, extent.offset).filter(|part| part.len() == extent.stored_len as usize)
-    }
-
-    /// Keeps a part of a block in memory, unless it is damaged.
-    pub fn cache_part(&self, object: &DataObject, extent: &Extent, stored: &[u8]) {
-        if extent.check(stored).is_ok() {
-            self.caches.keep_part(object, extent.offset, Bytes::copy_from_slice(stored));
-        }
     }
 
     fn note_size(&self, object: &DataObject) {

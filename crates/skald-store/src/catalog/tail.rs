@@ -8,7 +8,7 @@ use skald_block::{Section, Trailer};
 /// No read of an object's end is shorter.
 const TAIL_MIN: u64 = 16 << 10;
 /// A footer grows with its object, by up to one byte in so many.
-const FOOTER_SHARE: u64 = 384;
+const FOOTER_SHARE: u64 = 320;
 /// What grows with the number of streams instead is allowed one byte in so many, up to the following sizes.
 const ALLOWANCE_SHARE: u64 = 64;
 /// A flush has a short run of every stream, so its footer is larger than that of a merged object.

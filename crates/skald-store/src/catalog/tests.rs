@@ -62,7 +62,7 @@ impl World {
     }
 
     fn open_on(&self, store: Arc<dyn ObjectStore>) -> Catalog {
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = Metrics::register(&mut Default::default(), sizes);
         block_on(Catalog::open(store, self.clock.clone(), sizes, metrics)).expect("the store lists")
     }

@@ -33,7 +33,7 @@ use futures::future::select;
 use futures::stream::StreamExt;
 use group::{Batch, GroupId, UploadPolicy, batches, group_of, joined_name};
 use parking_lot::Mutex;
-use skald_block::{JoinError, KeepAll, RowDigest, WriterOptions};
+use skald_block::{FormatVersion, JoinError, KeepAll, RowDigest, WriterOptions};
 use skald_model::seam::{Seams, WorkDropped, run_on_pool};
 use skald_model::{DiskId, ErrorKind, Generation, chain};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -60,6 +60,8 @@ pub struct UploadSettings {
     pub target_size: u64,
     /// Longest time that an object waits for others of its group.
     pub max_delay: Duration,
+    /// The format version of joined objects.
+    pub object_version: usize,
 }
 
 /// Dependencies of an uploader.
@@ -240,7 +242,7 @@ impl Inner {
         let of_tried: HashSet<&str> = tried.iter().flat_map(|batch| &batch.members).map(|member| member.path.as_str()).collect();
         let rest = queued.iter().filter(|object| !of_tried.contains(object.path.as_str())).cloned().collect();
         let alone = self.alone.lock();
-        let UploadSettings { target_size, max_delay } = self.parts.settings;
+        let UploadSettings { target_size, max_delay, .. } = self.parts.settings;
         let due =
             batches(rest, &UploadPolicy { target_size, max_delay, now: self.parts.seams.clock.now(), hurried: &hurried, alone: &alone });
         tried.into_iter().chain(due).filter(|batch| !rests(&batch.id)).collect()
@@ -335,7 +337,8 @@ impl Inner {
             return Ok((bytes, digest));
         }
         let waiting = CancelGuard::default();
-        let join = waiting.join(join::sources(batch, &files), join::info(batch, name), WriterOptions::default(), KeepAll);
+        let options = WriterOptions::quick(FormatVersion::at_most(self.parts.settings.object_version));
+        let join = waiting.join(join::sources(batch, &files), join::info(batch, name), options, KeepAll);
         let (joined, _) = run_on_pool(self.parts.seams.cpu.as_ref(), join).await.map_err(|WorkDropped| UploadError::Stopped)?;
         let joined = joined.inspect_err(|error| {
             if let JoinError::Damaged { name, .. } | JoinError::Foreign { name, .. } = error {

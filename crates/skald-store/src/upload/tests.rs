@@ -64,7 +64,7 @@ impl Setup {
             fill_memory: 1 << 20,
             lists_queue_alone: is_one_of_many,
         };
-        let (mut registry, sizes) = (Registry::default(), CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 });
+        let (mut registry, sizes) = (Registry::default(), CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 });
         let seams = self.world.seams();
         let tier = Tier::open(self.remote.clone(), &settings, seams.clone(), TierMetrics::register(&mut registry));
         let tier = self.run(tier).expect("the disk is well");
@@ -81,7 +81,7 @@ impl Setup {
         let in_log = self.in_log.clone();
         let uploader = Uploader::new(UploaderDependencies {
             seams,
-            settings: UploadSettings { target_size: 1 << 20, max_delay: Duration::from_secs(60) },
+            settings: UploadSettings { target_size: 1 << 20, max_delay: Duration::from_secs(60), object_version: 4 },
             tier: tier.clone(),
             catalog: catalog.clone(),
             disk_id: DISK,

@@ -138,7 +138,7 @@ impl Store {
 
 /// Lists a whole store.
 pub(crate) async fn open_catalog(store: Arc<dyn ObjectStore>, metrics: &Metrics) -> Result<Catalog, Failure> {
-    let sizes = CacheSizes { footers: CACHE_BYTES, pages: CACHE_BYTES, parts: 0, indexes: CACHE_BYTES };
+    let sizes = CacheSizes { footers: CACHE_BYTES, pages: CACHE_BYTES, indexes: CACHE_BYTES };
     let of_catalog = metrics.register(|registry| skald_store::Metrics::register(registry, sizes));
     Ok(Catalog::open(store, Arc::new(SystemClock::new()), sizes, of_catalog).await?)
 }

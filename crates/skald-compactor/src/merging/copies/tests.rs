@@ -43,7 +43,7 @@ impl Bucket {
 
     /// Runs a new compactor. Returns the live objects, and all entries of their intact blocks.
     fn merge(&self) -> (Vec<(String, u64)>, Vec<Entry>) {
-        let (seams, sizes) = (self.world.seams(), CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 });
+        let (seams, sizes) = (self.world.seams(), CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 });
         let mut config = Config::defaults(Mode::SingleProcess, ByteSize(1 << 30));
         config.memory_limit = ByteSize(32 * 6000);
         self.world.spawner.run(async {

@@ -13,7 +13,7 @@
 //! - A dropped entry reports no error, so it is safe to drop it before a parser could set one.
 
 use crate::ast::{LineFilter, LineOp, LineOperand};
-use crate::exec::{Condition, ImpliedFilter, LineMatcher, Probe, Step, is_plain_name};
+use crate::exec::{Condition, FieldParser, ImpliedFilter, LineMatcher, PathPart, Probe, Step, is_plain_name};
 use std::collections::HashSet;
 
 /// The prefix of every `\u` escape of an ASCII character.
@@ -30,13 +30,16 @@ struct Source {
     escapes: bool,
     /// Whether a value with escapes always follows a quote.
     quoted: bool,
+    /// Set if every parsed label is a whole field of this parser.
+    fields_of: Option<FieldParser>,
 }
 
 /// The line filters and block probes implied by label filters after parsers.
 pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     let (mut filters, mut probes) = (Vec::new(), Vec::new());
     let (mut source, mut written) = (None::<Source>, HashSet::<String>::new());
-    for step in steps {
+    for (at, step) in steps.iter().enumerate() {
+        let fields_of = field_parser(step).filter(|parser| source.is_none_or(|source| source.fields_of == Some(*parser)));
         match step {
             Step::Filter(condition) => {
                 let Some(source) = source else { continue };
@@ -46,14 +49,16 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
                     continue;
                 }
                 probes.push(probe(condition, source));
-                filters.extend(filter(condition, source));
+                filters.extend(filter(at, condition, source));
             }
             Step::Json | Step::Logfmt(_) | Step::LogfmtKeys { .. } => {
-                source = Some(Source { escapes: true, quoted: source.is_none_or(|source| source.quoted) });
+                source = Some(Source { escapes: true, quoted: source.is_none_or(|source| source.quoted), fields_of });
             }
             // A path can lead to an array, which is one value with its brackets.
-            Step::JsonPaths(_) => source = Some(Source { escapes: true, quoted: false }),
-            Step::Regexp(_) | Step::Pattern(_) => source = source.or(Some(Source { escapes: false, quoted: true })),
+            Step::JsonPaths(_) => source = Some(Source { escapes: true, quoted: false, fields_of }),
+            Step::Regexp(_) | Step::Pattern(_) => {
+                source = Some(Source { fields_of, ..source.unwrap_or(Source { escapes: false, quoted: true, fields_of }) });
+            }
             Step::LabelFormat(format) => format.each_name(&mut |name| {
                 written.insert(name.to_owned());
             }),
@@ -65,6 +70,18 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     }
     probes.retain(|probe| !probe.is_anything());
     (filters, probes)
+}
+
+/// The parser of a step that extracts nothing but whole fields.
+fn field_parser(step: &Step) -> Option<FieldParser> {
+    match step {
+        Step::Json => Some(FieldParser::Json),
+        Step::JsonPaths(paths) if paths.iter().flat_map(|(_, path)| path).all(|part| matches!(part, PathPart::Key(_))) => {
+            Some(FieldParser::Json)
+        }
+        Step::Logfmt(_) | Step::LogfmtKeys { .. } => Some(FieldParser::Logfmt),
+        _ => None,
+    }
 }
 
 /// What a matching entry's line or metadata must contain.
@@ -89,7 +106,11 @@ fn probe(condition: &Condition, source: Source) -> Probe {
                 true => Probe::MetadataEquals { name: name.clone(), value: text.to_owned() },
                 false => Probe::HasMetadata { name: name.clone() },
             };
-            Probe::any(texts.iter().flat_map(|text| [in_metadata(text), in_line(text)]))
+            let as_field = |text: &str| {
+                let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\{[".contains(&byte));
+                source.fields_of.filter(|_| whole && is_plain).map(|parser| Probe::FieldEquals { parser, value: text.to_owned() })
+            };
+            Probe::any(texts.iter().flat_map(|text| [in_metadata(text), Probe::all(as_field(text).into_iter().chain([in_line(text)]))]))
         }
     }
 }
@@ -111,7 +132,7 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
 }
 
 /// The condition's implied line filter, if it requires a literal of useful length.
-fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
+fn filter(step: usize, condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     let mut texts = alternatives(condition, source)?;
     if source.escapes {
         texts.push(ASCII_ESCAPE.to_owned());
@@ -121,7 +142,7 @@ fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     let mut names = Vec::new();
     condition.each_name(&mut |name| names.push(name.to_owned()));
     let filter = LineFilter { op: LineOp::Contains, operands: texts.into_iter().map(LineOperand::Text).collect() };
-    LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { names, matcher, text: filter.to_string() })
+    LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { step, names, matcher, text: filter.to_string() })
 }
 
 /// Every matching line contains one of these strings, unless it uses escapes.
@@ -166,22 +187,20 @@ mod tests {
 
     #[test]
     fn a_value_behind_a_parser_is_looked_for_in_lines() {
-        let xx = r#"xx | "\u0078 | "x\u0078"#;
-        check(r#"| json | id="4z""#, r#"|= "4z" or "\\u00""#, r#"(id=4z | 4z | "\u0034 | "4\u007a/i)"#);
+        let (xx, yy) = (r#"(json:xx & (xx | "\u0078 | "x\u0078))"#, r#"(json:yy & (yy | "\u0079 | "y\u0079))"#);
+        check(r#"| json | id="4z""#, r#"|= "4z" or "\\u00""#, r#"(id=4z | (json:4z & (4z | "\u0034 | "4\u007a/i)))"#);
         check(r#"| pattern "<m> <p>" | m="GET""#, r#"|= "GET""#, "(m=GET | GET)");
         check(
             r#"| logfmt | p="/ab x" | line_format "a""#,
             r#"|= "\\u00" or "ab""#,
             r"(p=/ab x | ((ab | \u0061 | a\u0062) & (x | \u0078)))",
         );
-        check(r#"| json | a=~"xx|yy""#, r#"|= "\\u00" or "xx" or "yy""#, &format!(r#"(a=xx | {xx} | a=yy | yy | "\u0079 | "y\u0079)"#));
+        check(r#"| json | a=~"xx|yy""#, r#"|= "\\u00" or "xx" or "yy""#, &format!("(a=xx | {xx} | a=yy | {yy})"));
         check(r#"| json | m=~".*xx.*""#, r#"|= "\\u00" or "xx""#, r"(m=? | xx | \u0078 | x\u0078)");
-        check(r#"| json a="b" | a="xx""#, r#"|= "\\u00" or "xx""#, r"(a=xx | xx | \u0078 | x\u0078)");
-        check(
-            r#"| json | a="xx" or b="yy""#,
-            r#"|= "\\u00" or "xx" or "yy""#,
-            &format!(r#"(a=xx | {xx} | b=yy | yy | "\u0079 | "y\u0079)"#),
-        );
+        check(r#"| json a="b" | a="xx""#, r#"|= "\\u00" or "xx""#, r"(a=xx | (json:xx & (xx | \u0078 | x\u0078)))");
+        check(r#"| json a="b[0]" | a="xx""#, r#"|= "\\u00" or "xx""#, r"(a=xx | xx | \u0078 | x\u0078)");
+        check(r#"| json | logfmt | a="xx""#, r#"|= "\\u00" or "xx""#, r#"(a=xx | xx | "\u0078 | "x\u0078)"#);
+        check(r#"| json | a="xx" or b="yy""#, r#"|= "\\u00" or "xx" or "yy""#, &format!("(a=xx | {xx} | b=yy | {yy})"));
         check(r#"| json | a="xx", b>5"#, r#"|= "\\u00" or "xx""#, &format!("(a=xx | {xx})"));
     }
 

@@ -31,7 +31,6 @@ use crate::exec::{Hints, LineMatcher, Pipeline, PipelineParts, PlannedStage, Red
 pub(super) use {
     counts_from_directory::counts_runs,
     series_by_column::finds_series_by_column,
-    stop_at_limit::stops,
     sum_at_leaf::{LeafGrouping, adds_up},
     top_at_leaf::top_of,
 };
@@ -59,7 +58,7 @@ pub enum Rewrite {
     TopAtLeaf,
     /// Takes row counts from object directories.
     CountsFromDirectory,
-    /// Reads an unfiltered log query incrementally, in query direction, and stops at the limit.
+    /// Reads a log query incrementally, in query direction, and stops at the limit.
     StopAtLimit,
 }
 
@@ -172,5 +171,19 @@ pub(super) fn pipeline(
     describe(&mut implied.iter().map(|filter| filter.text().to_owned()), StageRuns::OverLinesImplied);
     describe(&mut texts, StageRuns::ByRow);
     let rewrites = applied.iter().map(Rewrite::name).collect();
-    Pipeline::new(PipelineParts { line_filters, implied, steps, stages, hints, needs, probe, reduction, stream_tests, by_column, rewrites })
+    let skips_blocks = on(Rewrite::BlocksFromFilters);
+    Pipeline::new(PipelineParts {
+        line_filters,
+        implied,
+        steps,
+        stages,
+        hints,
+        needs,
+        probe,
+        skips_blocks,
+        reduction,
+        stream_tests,
+        by_column,
+        rewrites,
+    })
 }

@@ -68,17 +68,12 @@ fn comparisons(steps: &[Step]) -> Vec<Comparison> {
         Some(Step::Logfmt(_)) => FieldParser::Logfmt,
         _ => return Vec::new(),
     };
-    let mut open: Vec<&Condition> =
-        steps.map_while(|step| if let Step::Filter(condition) = step { Some(condition) } else { None }).collect();
-    let mut found = Vec::new();
-    while let Some(condition) = open.pop() {
-        match condition {
-            Condition::And(one, two) => open.extend([&**one, &**two]),
-            Condition::One { name, test: Test::Number { op, value } } if is_plain_name(name) => {
-                found.push(Comparison { parser, name: name.clone(), op: *op, value: *value });
-            }
-            Condition::Or(..) | Condition::One { .. } => {}
+    let filters = steps.map_while(|step| if let Step::Filter(condition) = step { Some(condition) } else { None });
+    let comparison = |condition: &Condition| match condition {
+        Condition::One { name, test: Test::Number { op, value } } if is_plain_name(name) => {
+            Some(Comparison { parser, name: name.clone(), op: *op, value: *value })
         }
-    }
-    found
+        _ => None,
+    };
+    filters.flat_map(Condition::conjuncts).filter_map(comparison).collect()
 }

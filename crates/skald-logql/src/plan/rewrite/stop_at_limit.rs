@@ -1,13 +1,4 @@
-//! Reads an unfiltered log query incrementally, in query direction, and stops at the limit.
-//!
-//! With a filter that skips blocks, most of the data read is probably needed, so reading whole blocks is faster.
-
-use crate::exec::Pipeline;
-
-/// Whether to read blocks incrementally.
-pub(in crate::plan) fn stops(on: bool, pipeline: &Pipeline) -> bool {
-    on && pipeline.block_probe().is_anything()
-}
+//! Reads a log query in rounds, in query direction, builds the nearest rows first, and stops at the limit.
 
 #[cfg(test)]
 mod tests {

@@ -306,7 +306,7 @@ fn a_full_collector_tells_how_far_it_reaches() {
 fn probes_hold_what_every_match_holds() {
     let stages = vec![line(LineOp::Contains, "needle"), line(LineOp::NotContains, "no"), equals("trace", "t1"), json(), equals("x", "y")];
     let plan = log_plan(stages, &params());
-    assert_eq!(plan.pipeline().block_probe().to_string(), r#"(needle & trace=t1 & (x=y | y | "\u0079))"#);
+    assert_eq!(plan.pipeline().block_probe().to_string(), r#"(needle & trace=t1 & (x=y | (json:y & (y | "\u0079))))"#);
     assert!(!plan.pipeline().stream_can_match(&labels(&[("trace", "t2")])));
     assert!(plan.pipeline().stream_can_match(&labels(&[("job", "web")])));
     assert!(!plan.pipeline().stream_can_match(&labels(&[("x", "z")])));

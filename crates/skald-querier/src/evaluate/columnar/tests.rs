@@ -4,7 +4,7 @@ use crate::testing::{World, tenant};
 use axum::body::Body;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use skald_block::WriterOptions;
+use skald_block::{FormatVersion, WriterOptions};
 use skald_config::{Config, Limits};
 use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
 use skald_logql::plan::{Params, Plan, plan};
@@ -23,7 +23,7 @@ const PARSERS: &[&str] = &[
 #[rustfmt::skip]
 const STAGES: &[&str] = &[
     "| NAME >= 500", "| NAME > 499.5", "| NAME < 200", "| NAME <= 200", "| NAME == 404", "| NAME != 200", "| NAME > 100 and NAME < 500", "| NAME > 500 or NAME=\"ok\"", "| NAME > 300ms",
-    "| NAME=\"error\"", "| NAME=\"\"", "| NAME!=\"200\"", "| NAME=~\".*0\"", "| __error__=\"\"", "| __error__!=\"\"", "| drop __error__, __error_details__", "| drop NAME", "| keep NAME, NAME",
+    "| NAME=\"error\"", "| NAME=\"200\"", "| NAME=~\"ok|404|600\"", "| NAME=\"\"", "| NAME!=\"200\"", "| NAME=~\".*0\"", "| __error__=\"\"", "| __error__!=\"\"", "| drop __error__, __error_details__", "| drop NAME", "| keep NAME, NAME",
     "| label_format b=NAME", "| label_format a=`{{.NAME}}{{__timestamp__ | unixEpoch}}`", "| label_format a=`{{__line__ | len}}`", "| line_format `{{.NAME}}`", "|= \"error\"", "!= \"error\"",
     "!~ \"GET|404\"", "|~ \"(?i)OK|err.r\"", "|= `:500`", "|= `10.0.1.2`", "!> `<_>ms<_>`",
 ];
@@ -82,7 +82,8 @@ async fn answers_from_columns_from_text_and_from_memory_are_equal() {
         let (lines, metadata) = (log_lines(seed, 330), [None, None, Some("trace"), Some("n")][random.below(4) as usize]);
         let streams =
             [(labels(&[("app", "a")]), rows(&lines[..270], metadata)), (labels(&[("app", "b"), ("n", "501")]), rows(&lines[270..], None))];
-        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3), columnar, ..WriterOptions::default() });
+        let version = if seed % 4 == 3 { FormatVersion::V3 } else { FormatVersion::V4 };
+        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3), columnar, ..WriterOptions::quick(version) });
         let [memory, text, columns] = [None, options(false), options(true)].map(|options| world(&streams, options));
         for direction in ["forward", "backward"].repeat(12) {
             let query = query(&random);

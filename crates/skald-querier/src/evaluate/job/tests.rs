@@ -6,7 +6,7 @@ use crate::request::work::tests::work;
 use crate::sources::unit::units;
 use crate::testing::{World, tenant};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{EvalError, Probe, Reduction, Selection, Stats};
+use skald_logql::exec::{EvalError, Probe, Reduction, RequiredColumns, Selection, Stats};
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites};
 use skald_model::{RowsBuilder, TimeRange};
 use std::time::Duration;
@@ -33,7 +33,8 @@ impl Operator for Holds {
 
 fn shared_by<S: Operator, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
     let needs = RequiredColumns { lines: LineNeed::None, columns: skald_logql::exec::Columns::All };
-    let reading = Reading { needs, probe: Probe::All(Vec::new()), reduction: Reduction::None, laziness: Laziness::Whole };
+    let reading =
+        Reading { needs, probe: Probe::All(Vec::new()), reduction: Reduction::None, choice: Default::default(), laziness: Laziness::Whole };
     Shared::new(Arc::new(Together(new_state)), &[], reading, work, Outcome::default())
 }
 
@@ -158,7 +159,7 @@ fn lines_are_decompressed_only_where_a_row_can_match() {
     let Ok(Plan::Log(plan)) = skald_logql::plan::plan(&expr, &params) else { panic!("it is a log query") };
     let (caller, wanted) = (world.querier.caller(vec![tenant("t")], QueryTags::default()), Arc::new(plan));
     let reader = world.querier.reader(&caller);
-    for laziness in [Laziness::Whole, Laziness::OldestFirst] {
+    for laziness in [Laziness::Whole, Laziness::OldestFirst(100)] {
         for (can_match, bytes) in [(true, 100), (false, 0)] {
             let sources = world.querier.sources(&caller, wanted.clone(), TimeRange::ALL);
             let units = units(&mut futures::executor::block_on(sources).expect("it can be read"));

@@ -29,7 +29,7 @@ struct World {
 
 async fn world(limits: Limits, config: Config, ingester: Arc<dyn Ingester>) -> World {
     let mut registry = Registry::default();
-    let sizes = skald_store::CacheSizes { footers: 1, pages: 1, parts: 0, indexes: 1 };
+    let sizes = skald_store::CacheSizes { footers: 1, pages: 1, indexes: 1 };
     let metrics = skald_store::Metrics::register(&mut Registry::default(), sizes);
     let catalog = skald_store::Catalog::open(
         Arc::new(skald_store::MemoryStore::new()),

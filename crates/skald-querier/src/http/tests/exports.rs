@@ -89,7 +89,7 @@ fn blocks_are_read_about_once() {
     let reads = |budget| {
         let world = fill(with_budget(budget, Limits::default()), 3000, 1_000_000);
         assert_eq!(rest(begin_all(&world).1).1["count"], 12_000);
-        world.store.take_reads().len()
+        world.store.take_reads().iter().flat_map(|(_, ranges)| ranges).map(|range| range.end - range.start).sum::<u64>()
     };
     let (in_one_round, in_many) = (reads(256 * BUDGET), reads(BUDGET));
     assert!(in_one_round < in_many && in_many < 2 * in_one_round, "{in_one_round} {in_many}");

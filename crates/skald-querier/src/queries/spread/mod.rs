@@ -61,6 +61,10 @@ struct Returned {
 }
 
 impl Spread<'_> {
+    fn part(&self, unit: &Unit) -> Option<usize> {
+        if let Unit::Block { block, .. } = unit { self.counting.part(block) } else { None }
+    }
+
     /// Reads `units` and returns the states that belong to no part.
     pub(crate) async fn read(&self, units: Vec<Unit>, reading: Reading) -> Result<(Vec<MetricState>, Outcome), QueryError> {
         let reader = self.querier.reader(self.caller);
@@ -129,7 +133,7 @@ impl Spread<'_> {
         while let Some(answer) = answers.next().await {
             let failed = |error: &_| tracing::info!(querier = name, %error, "another querier did not count a fragment, counting it here");
             let Ok(counted) = answer.inspect_err(failed) else { break };
-            let (counting, part) = (self.counting.clone(), self.counting.part(&shares[done].1[0]));
+            let (counting, part) = (self.counting.clone(), self.part(&shares[done].1[0]));
             all.held.grow(counted.state.len() as u64)?;
             let is_added;
             (is_added, all) = work.on_pool(move || Ok((all.add(&counting, part, &counted)?, all))).await?;
@@ -162,7 +166,7 @@ impl Spread<'_> {
             query: query.clone(),
             leaf,
             signature: self.counting.leaf().signature(),
-            around: self.counting.part(&units[0]).map(|part| self.counting.times_of(part)),
+            around: self.part(&units[0]).map(|part| self.counting.times_of(part)),
             object: object.path.clone(),
             object_size: object.size,
             runs: sent,
@@ -176,6 +180,7 @@ fn decoded_bytes(unit: &Unit, reading: &Reading) -> u64 {
     match (unit, &reading.reduction) {
         (Unit::Block { block, .. }, Reduction::Fields(_)) => {
             let extents = block.entry().frames.iter().map(|frame| &frame.extent);
+            let extents = extents.chain(block.entry().fields.iter().map(|field| &field.extent));
             extents.map(|lines| u64::from(if lines.codec == Codec::Columnar { lines.stored_len } else { lines.raw_len })).sum()
         }
         _ => unit.weight(&reading.needs),

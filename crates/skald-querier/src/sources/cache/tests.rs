@@ -20,7 +20,7 @@ fn caller() -> Caller {
 
 /// A catalogue with an object on each of the first days.
 fn catalog(objects: i64) -> Catalog {
-    let sizes = skald_store::CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+    let sizes = skald_store::CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
     let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
     let catalog =
         block_on(Catalog::open(Arc::new(skald_store::MemoryStore::new()), skald_testkit::SimClock::new(Timestamp(0)), sizes, metrics))

@@ -185,7 +185,7 @@ impl Server {
     /// What `skald fsck` works with, and its tables.
     fn inspector(&self) -> (Inspector, Vec<TableId>) {
         let (store, clock) = (self.files().clone(), self.world.clock.clone());
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
         let catalog = self.run(Catalog::open(store.clone(), clock.clone(), sizes, metrics)).expect("the store works");
         let inspector = Inspector { store, catalog, publisher: self.node.publisher(), pool: Arc::new(InlinePool), clock };

@@ -6,7 +6,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 impl World {
     pub(super) fn open_bucket(&self) -> Catalog {
-        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+        let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
         let metrics = Metrics::register(&mut Default::default(), sizes);
         block_on(Catalog::open_bucket(self.store.clone(), self.clock.clone(), sizes, metrics, DiskId(7), Vec::new()))
             .expect("the store lists")

@@ -6,7 +6,7 @@ use crate::hash_chain::{self, Change};
 
 /// A reader of the world's store. `queue` stands in for the ingesters' upload queues.
 fn reader(world: &World, queue: &Arc<MemoryStore>) -> Catalog {
-    let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+    let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
     let queue = queue.clone();
     let read: ReadQueued = Arc::new(move |name, ranges| {
         let queue = queue.clone();

@@ -29,7 +29,7 @@ fn stored(days: i64, objects: u8) -> World {
 fn ask_cold(world: &World, days: i64, path: &str, parameters: &[(&str, &str)]) -> (Value, Vec<usize>) {
     let seams = SimWorld::new(1).seams();
     let store = FaultyStore::new(world.store.clone(), seams.clock.clone(), seams.random.clone());
-    let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, parts: 0, indexes: 1 << 20 };
+    let sizes = CacheSizes { footers: 1 << 20, pages: 1 << 20, indexes: 1 << 20 };
     let metrics = skald_store::Metrics::register(&mut Default::default(), sizes);
     let catalog = block_on(Catalog::open_bucket(store.clone(), seams.clock.clone(), sizes, metrics, DiskId(9), Vec::new()));
     let querier = Querier::new(QuerierDependencies {
