@@ -6,7 +6,7 @@ use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use skald_block::{FormatVersion, WriterOptions};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{Batch, EvalError, LogCollector, Selection, Stats};
+use skald_logql::exec::{Batch, EvalError, FieldReader, LogCollector, Selection, Stats};
 use skald_logql::plan::{Params, Plan, plan};
 use skald_model::{Labels, Rows, RowsBuilder, TimeRange, Timestamp};
 use skald_runtime::identified;
@@ -95,6 +95,71 @@ async fn answers_from_columns_from_text_and_from_memory_are_equal() {
         }
     }
     assert!(4 * with_results > asked, "{with_results} of {asked} queries found something");
+}
+
+/// Queries for a field, a metadata pair and a piece of text that one of the rows has.
+fn queries_about(rows: &Rows, random: &SeededRandom) -> Vec<String> {
+    let below = |end: usize| random.below(end as u64) as usize;
+    let (row, mut pairs) = (20 + below(rows.len() - 20), Vec::new());
+    let line = String::from_utf8_lossy(rows.line(row));
+    let mut add = |name: &str, value: &str| pairs.push((name.to_owned(), value.to_owned()));
+    let parser = FieldReader::default().read(&Labels::empty(), line.as_bytes(), &mut add).as_str();
+    rows.columns().iter().for_each(|column| add(column.name(), &String::from_utf8_lossy(column.value(row))));
+    add("absent", "7");
+    let ((name, value), (group, _)) = (&pairs[below(pairs.len())], &pairs[below(pairs.len())]);
+    let text: String = line.chars().skip(below(line.len())).take(4 + below(60)).collect();
+    let stages =
+        [format!("| {parser} | {name}={value:?}"), format!("| {name}={value:?}"), format!("| {name} > 300"), format!("|= {text:?}")];
+    let count = |stages: &String| format!("sum by ({group}) (count_over_time({{app=\"a\"}} {stages} | drop __error__ [1m]))");
+    stages.iter().flat_map(|stages| [format!("{{app=\"a\"}} {stages}"), count(stages)]).collect()
+}
+
+#[tokio::test]
+async fn answers_about_a_fleet_from_columns_from_text_and_from_memory_are_equal() {
+    let (mut asked, mut with_results) = (0, 0);
+    for seed in 0..u64::from(skald_testkit::property(9).cases) {
+        let (random, of_service) = (SeededRandom::new(seed), skald_testkit::fleet::service_rows(seed, 300));
+        let times = (0..of_service.len() as i64).map(|row| 1 + 500_000_000 * row).collect();
+        let (ends, lines) = (of_service.line_ends().to_vec(), of_service.line_bytes().to_vec());
+        let streams = [(labels(&[("app", "a")]), Rows::from_columns(times, ends, lines, of_service.columns().to_vec()).expect("they fit"))];
+        let options = |version| Some(WriterOptions { block_bytes: 40_000, ..WriterOptions::quick(version) });
+        let [memory, text, columns] =
+            [None, options(FormatVersion::V3), options(FormatVersion::V4)].map(|options| world(&streams, options));
+        for query in (0..3).flat_map(|_| queries_about(&streams[0].1, &random)) {
+            let want = ask(&memory, &query, "backward").await["result"].take();
+            assert_eq!(ask(&text, &query, "backward").await["result"], want, "seed {seed}, text: {query}");
+            assert_eq!(ask(&columns, &query, "backward").await["result"], want, "seed {seed}, columns: {query}");
+            asked += 1;
+            with_results += usize::from(want.as_array().is_some_and(|series| !series.is_empty()));
+        }
+    }
+    assert!(3 * with_results > asked, "{with_results} of {asked} queries found something");
+}
+
+#[tokio::test]
+async fn a_query_fetches_only_the_fields_that_it_uses_and_whole_blocks_only_for_their_matches() {
+    let random = SeededRandom::new(1);
+    let id = || format!("{:016x}{:016x}", random.below(u64::MAX), random.below(u64::MAX));
+    let lines: Vec<String> =
+        (0..780).map(|row| format!(r#"{{"a":"{}","b":"{}","status":{},"user":"u{row}"}}"#, id(), id(), 200 + row % 3)).collect();
+    let options = WriterOptions { block_bytes: 8000, ..WriterOptions::default() };
+    let world = world(&[(labels(&[("app", "a")]), rows(&lines, None))], Some(options));
+    let read = async |query: &str| {
+        // The first time reads the footer and the filters too.
+        assert_eq!(ask(&world, query, "backward").await["result"].as_array().map(Vec::is_empty), Some(false), "{query}");
+        world.store.take_reads();
+        ask(&world, query, "backward").await["stats"]["summary"]["totalLinesProcessed"].take().as_u64().zip(Some(world.store.take_reads()))
+    };
+    let bytes = |reads: &[(String, Vec<std::ops::Range<u64>>)]| {
+        reads.iter().flat_map(|(_, ranges)| ranges).map(|range| range.end - range.start).sum::<u64>()
+    };
+    let (_, all) = read(r#"sum(count_over_time({app="a"} |~ "a.+b" [1m]))"#).await.expect("there are statistics");
+    let (_, field) = read(r#"sum by (status) (count_over_time({app="a"} | json [1m]))"#).await.expect("there are statistics");
+    assert!(field.len() == 1 && 5 * bytes(&field) < bytes(&all), "{field:?} of {all:?}");
+    for query in [r#"{app="a"} | json | user="u400""#.to_owned(), format!(r#"{{app="a"}} |= "{}""#, &lines[400][6..38])] {
+        let (rows, reads) = read(&query).await.expect("there are statistics");
+        assert!(rows < 100 && reads.len() <= 2, "{query}: {rows} rows in {reads:?}");
+    }
 }
 
 /// Counts the line bytes passed to the stages.
