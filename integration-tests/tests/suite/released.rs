@@ -67,6 +67,8 @@ fn check_answers(server: &Server, release: &str, when: &str) {
         let warned = answer.text().contains("\"warnings\"").then(|| "it has warnings".to_owned());
         let why = warned.or_else(|| match compare(vector, &answer, Rules::default()) {
             Ok(Verdict::Equal) => None,
+            // The comparison hides the ids and times of delete requests, which a stored one keeps.
+            Err(_) if serde_json::from_str::<Value>(answer.text()).is_ok_and(|body| body == vector["expect"]["body_json"]) => None,
             Ok(Verdict::OtherText) => Some("another text".to_owned()),
             Err(why) => Some(why),
         });

@@ -92,7 +92,8 @@ impl Compactor {
         let rules = Rules {
             may_merge,
             target: self.config.merged_size(),
-            makes_columns: self.config.compactor.columnar_lines && self.object_version() == FormatVersion::V3,
+            makes_columns: self.config.compactor.columnar_lines,
+            flushes_text: self.object_version() == FormatVersion::V3,
             is_over: table.id.day < Day::of(now),
             settled: self.has_copies.then(|| now.minus(2 * stored_within)),
         };

@@ -19,8 +19,10 @@ pub(super) struct Rules<M> {
     pub(super) may_merge: M,
     /// Size at which an object is no longer merged.
     pub(super) target: u64,
-    /// Whether merging turns the lines of flushed objects into columns. From version 4 on they are columns already.
+    /// Whether merged objects store their lines as columns.
     pub(super) makes_columns: bool,
+    /// Whether flushed objects store them as text.
+    pub(super) flushes_text: bool,
     /// Whether the day is over.
     pub(super) is_over: bool,
     /// With replication, the time before which all copies of entries are stored.
@@ -36,12 +38,12 @@ pub(super) struct Rules<M> {
 /// Only neighbours in the table are merged, so entries with equal timestamps keep their order. With replication, objects are grouped by
 /// time once all copies are stored, so that most copies meet in one merge.
 pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -> Vec<Vec<Arc<DataObject>>> {
-    let Rules { may_merge, target, makes_columns, is_over, settled } = rules;
+    let Rules { may_merge, target, makes_columns, flushes_text, is_over, settled } = rules;
     let mut classes: BTreeMap<&str, Vec<&Arc<DataObject>>> = BTreeMap::new();
     for object in &table.objects {
         classes.entry(&object.name.class).or_default().push(object);
     }
-    let shrinks = |object: &DataObject| *makes_columns && gains_from_columns(object);
+    let shrinks = |object: &DataObject| *makes_columns && *flushes_text && gains_from_columns(object);
     // Columnar encoding shrinks flushed lines to about two thirds.
     let size = |object: &DataObject| if shrinks(object) { object.size / 3 * 2 } else { object.size };
     let is_small = |object: &DataObject| size(object) < *target && may_merge(object);
@@ -57,7 +59,9 @@ pub(super) fn plan(table: &Table, rules: &Rules<impl Fn(&DataObject) -> bool>) -
             // An object that will never merge with a neighbour is rewritten alone, to get columns or to lose its copies.
             let last = sizes.len() - 1;
             let stays_alone = (*is_over || sizes[last] >= *target) && cuts.last().is_none_or(|group| group.end <= last);
-            let gains = shrinks(side_by_side[last]) || settled.is_some() && side_by_side[last].name.is_incoming();
+            // What is left of a day may be text from before an upgrade.
+            let is_left_over = *makes_columns && sizes[last] < *target && gains_from_columns(side_by_side[last]);
+            let gains = shrinks(side_by_side[last]) || is_left_over || settled.is_some() && side_by_side[last].name.is_incoming();
             cuts.extend((stays_alone && gains && may_merge(side_by_side[last])).then_some(last..last + 1));
             groups.extend(cuts.into_iter().map(|group| side_by_side[group].iter().copied().cloned().collect()));
         }
@@ -132,7 +136,8 @@ mod tests {
             DataObject::detached(name, size)
         });
         let table = Table { id, objects: objects.to_vec(), manifest: 1, index: None, problem: None };
-        let rules = Rules { may_merge: |_: &DataObject| true, target: 100, makes_columns: true, is_over: true, settled: None };
+        let rules =
+            Rules { may_merge: |_: &DataObject| true, target: 100, makes_columns: true, flushes_text: true, is_over: true, settled: None };
         let groups: Vec<Vec<u64>> = plan(&table, &rules).iter().map(|group| group.iter().map(|object| object.size).collect()).collect();
         assert_eq!(groups, [vec![1_u64, 3], vec![2, 5, 6]]);
     }

@@ -9,7 +9,7 @@ use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
 use crate::request::work::Work;
-use crate::sources::fetch::{BlockRef, Pages, decoded_bytes};
+use crate::sources::fetch::{BlockRef, Pages, decoded_bytes, value_bytes};
 use crate::sources::unit::{Unit, UnitRun};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -270,8 +270,9 @@ impl<E: Evaluation> Shared<E> {
     fn decoded_bytes(&self, block: &BlockEntry) -> u64 {
         let needs = &self.reading.needs;
         let frames = block.frames.iter().filter(|_| needs.lines == LineNeed::Bytes).map(|frame| &frame.extent);
-        let columns = block.columns.iter().filter(|column| needs.columns.contains(&column.name)).map(|column| &column.extent);
-        frames.chain(columns).chain([&block.timestamps]).map(|extent| decoded_bytes(extent, block)).sum()
+        let columns = block.columns.iter().filter(|column| needs.columns.contains(&column.name));
+        let pages = frames.chain(columns.clone().map(|column| &column.extent)).chain([&block.timestamps]);
+        value_bytes(block, columns) + pages.map(|extent| decoded_bytes(extent, block)).sum::<u64>()
     }
 
     /// Decodes what the wanted rows need, and evaluates them. A corrupt frame costs only its own rows.

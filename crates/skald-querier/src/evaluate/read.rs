@@ -11,7 +11,7 @@ use super::pages::PagePlanner;
 use super::{Laziness, Outcome, Reading, filter};
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
-use crate::sources::fetch::{BlockRef, Fetch, Pages};
+use crate::sources::fetch::{BlockRef, Fetch, Pages, decoded_bytes, value_bytes};
 use crate::sources::reader::Reader;
 use crate::sources::unit::Unit;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -155,8 +155,10 @@ impl<E: Evaluation> Rounds<'_, E> {
             let mut pages = planner.all(entry, &rows);
             let mut len: u64 = pages.iter().map(|page| u64::from(page.stored_len)).sum();
             if self.shared.reading().has_two_steps() {
-                // Between the steps, the block holds its times.
-                len += 12 * u64::from(entry.rows);
+                // Between the steps, the block holds its times and the metadata that chooses rows.
+                let columns = entry.columns.iter().filter(|column| self.shared.reading().choice.sees(&column.name));
+                len += 12 * u64::from(entry.rows) + value_bytes(entry, columns.clone());
+                len += columns.map(|column| decoded_bytes(&column.extent, entry)).sum::<u64>();
                 pages = planner.first(entry, &rows);
             }
             if len > bytes && !round.is_empty() {

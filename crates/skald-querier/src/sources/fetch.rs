@@ -3,7 +3,7 @@
 use crate::request::budget::{BudgetError, MemoryReservation};
 use crate::request::work::Work;
 use bytes::Bytes;
-use skald_block::{BlockEntry, Codec, Decoder, Extent, FormatError, FrameEntry, ObjectSection};
+use skald_block::{BLOCK_LINE_BYTES, BlockEntry, Codec, ColumnEntry, Decoder, Extent, FormatError, FrameEntry, ObjectSection};
 use skald_logql::exec::{LineNeed, RequiredColumns};
 use skald_model::{Column, Rows};
 use skald_store::{Catalog, OpenObject, ReadError};
@@ -83,7 +83,8 @@ impl Fetch {
     /// Reserves memory for pages of one block in both stored and decoded form.
     pub(crate) fn new(work: &Work, block: &BlockEntry, extents: &[&Extent]) -> Result<Self, BudgetError> {
         let mut fetch = Fetch::of_pages(work, extents.iter().map(|extent| **extent).collect())?;
-        fetch.held.grow(extents.iter().map(|extent| decoded_bytes(extent, block)).sum())?;
+        let columns = block.columns.iter().filter(|column| extents.contains(&&column.extent));
+        fetch.held.grow(value_bytes(block, columns) + extents.iter().map(|extent| decoded_bytes(extent, block)).sum::<u64>())?;
         Ok(fetch)
     }
 
@@ -115,6 +116,12 @@ pub(crate) fn decoded_bytes(extent: &Extent, block: &BlockEntry) -> u64 {
         ObjectSection::Timestamps { .. } => raw + 8 * rows,
         _ => 4 * raw + 4 * rows,
     }
+}
+
+/// Rough upper bound on the values of some metadata columns together. The size of a page says little about its values.
+pub(crate) fn value_bytes<'a>(block: &BlockEntry, mut columns: impl Iterator<Item = &'a ColumnEntry>) -> u64 {
+    let has_page = columns.any(|column| !column.derived && column.extent.codec == Codec::Stored);
+    if has_page { block.runs.iter().map(|run| run.metadata_bytes).sum::<u64>().min(BLOCK_LINE_BYTES as u64) } else { 0 }
 }
 
 impl Pages {

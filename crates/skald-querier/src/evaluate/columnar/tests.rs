@@ -143,7 +143,10 @@ async fn a_query_fetches_only_the_fields_that_it_uses_and_whole_blocks_only_for_
     let lines: Vec<String> =
         (0..780).map(|row| format!(r#"{{"a":"{}","b":"{}","status":{},"user":"u{row}"}}"#, id(), id(), 200 + row % 3)).collect();
     let options = WriterOptions { block_bytes: 8000, ..WriterOptions::default() };
-    let world = world(&[(labels(&[("app", "a")]), rows(&lines, None))], Some(options));
+    let mut config = Config::default();
+    config.querier.result_cache_size.0 = 0;
+    let mut world = World::new(config, Limits::default());
+    world.store_with(&tenant("fake"), &[(labels(&[("app", "a")]), rows(&lines, None))], options);
     let read = async |query: &str| {
         // The first time reads the footer and the filters too.
         assert_eq!(ask(&world, query, "backward").await["result"].as_array().map(Vec::is_empty), Some(false), "{query}");
@@ -160,6 +163,23 @@ async fn a_query_fetches_only_the_fields_that_it_uses_and_whole_blocks_only_for_
         let (rows, reads) = read(&query).await.expect("there are statistics");
         assert!(rows < 100 && reads.len() <= 2, "{query}: {rows} rows in {reads:?}");
     }
+}
+
+#[tokio::test]
+async fn blocks_that_wait_for_their_second_step_stay_within_the_budget() {
+    let mut rows = RowsBuilder::default();
+    for row in 0..12_000 {
+        rows.push(Timestamp(10_000_000_000 + row), b"a line");
+        rows.set_metadata("url", format!("/{}/{row:06}", "path".repeat(50)).as_bytes(), false);
+    }
+    let mut config = Config::default();
+    config.querier.query_memory_budget.0 = 1 << 20;
+    let mut world = World::new(config, Limits::default());
+    let options = WriterOptions { block_bytes: 64 << 10, ..WriterOptions::default() };
+    world.store_with(&tenant("fake"), &[(labels(&[("app", "a")]), rows.finish())], options);
+    // Most blocks have a match, and the limit is never reached.
+    let found = ask(&world, r#"{app="a"} | url=~"^.*[05]00$" | keep app"#, "backward").await["result"].take();
+    assert_eq!(found[0]["values"].as_array().map(Vec::len), Some(24), "{found}");
 }
 
 /// Counts the line bytes passed to the stages.

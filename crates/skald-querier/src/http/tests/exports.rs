@@ -18,6 +18,7 @@ use skald_testkit::{SimWorld, labels, rows};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tower::ServiceExt;
+use xxhash_rust::xxh3::xxh3_128;
 
 const BUDGET: u64 = 1 << 20;
 const ALL: &str = "{team=~`.+`}";
@@ -27,7 +28,11 @@ const START_NS: i64 = START * 1_000_000_000;
 fn fill(mut world: World, count: i64, step_ns: i64) -> World {
     let stream = |team| {
         let mut rows = RowsBuilder::default();
-        (0..count).for_each(|n| rows.push(Timestamp(START_NS + n * step_ns), format!("{team} {n:0200}").as_bytes()));
+        // Lines that compress well would make pages smaller than the gaps that are read with them.
+        let line = |n: i64| {
+            format!("{team} {}", (0..6).map(|part| format!("{:032x}", xxh3_128(&(6 * n + part).to_le_bytes()))).collect::<String>())
+        };
+        (0..count).for_each(|n| rows.push(Timestamp(START_NS + n * step_ns), line(n).as_bytes()));
         (labels(&[("team", team)]), rows.finish())
     };
     world.store(&tenant("t"), &["a", "b", "c", "d"].map(stream), 16 << 10);
