@@ -17,6 +17,9 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info, warn};
 
+/// Unoptimised, a query with the S3 client below it nests deeper than the default of 2 MiB. Only what is used takes memory.
+const STACK_BYTES: usize = 8 << 20;
+
 /// Exit code for invalid configuration or arguments.
 const EXIT_USAGE: u8 = 2;
 
@@ -38,7 +41,7 @@ where
     };
     let (server, metrics) = (&loaded.config.server, Metrics::new(name));
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    let tokio = builder.enable_all().thread_name(name).max_blocking_threads(server.blocking_threads).build();
+    let tokio = builder.enable_all().thread_name(name).thread_stack_size(STACK_BYTES).max_blocking_threads(server.blocking_threads).build();
     let traces = tokio.as_ref().map_or(Ok(None), |tokio| {
         let _within = tokio.enter();
         Traces::start(&loaded.config, name, &metrics)
