@@ -161,7 +161,7 @@ async fn a_query_fetches_only_the_fields_that_it_uses_and_whole_blocks_only_for_
     assert!(field.len() == 1 && 5 * bytes(&field) < bytes(&all), "{field:?} of {all:?}");
     for query in [r#"{app="a"} | json | user="u400""#.to_owned(), format!(r#"{{app="a"}} |= "{}""#, &lines[400][6..38])] {
         let (rows, reads) = read(&query).await.expect("there are statistics");
-        assert!(rows < 100 && reads.len() <= 2, "{query}: {rows} rows in {reads:?}");
+        assert!(rows < 300 && reads.len() <= 2 && 5 * bytes(&reads) < bytes(&all), "{query}: {rows} rows in {reads:?}");
     }
 }
 
