@@ -8,7 +8,7 @@ use skald_model::{Column, Rows};
 /// Decodes stored columns. Holds a decompression context, so reuse it.
 ///
 /// Each method takes exactly the bytes of an extent from the directory, verifies them first, and
-/// allocates no more than the size that the directory declares.
+/// allocates no more than the size that the directory declares. A page of metadata declares the size of its values itself, up to 1 MiB.
 pub struct Decoder {
     unpacker: Unpacker,
 }
