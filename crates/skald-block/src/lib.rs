@@ -45,7 +45,7 @@ mod windows;
 mod wire;
 mod writer;
 
-pub use columnar::{ColumnarFrame, FieldChoice, FieldName, FieldPage, FieldRanges, Projection, Syntax, Text};
+pub use columnar::{Capture, ColumnarFrame, FieldChoice, FieldName, FieldPage, FieldRanges, Hole, Likeness, Projection, Syntax, Text};
 pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher};
 pub use directory::{BlockEntry, ColumnEntry, DERIVED_VALUE_BYTES, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};

@@ -4,10 +4,12 @@ use crate::Target;
 use crate::object::{DAY, footer, info, page};
 use bytes::Bytes;
 use skald_block::{
-    BlockEntry, Codec, Decoder, FieldChoice, FilterQuery, ObjectSection, ObjectWriter, Syntax, WriterOptions, parts_of, rewrite_part,
+    BlockEntry, Capture, Codec, Decoder, FieldChoice, FilterQuery, Likeness, ObjectSection, ObjectWriter, Syntax, WriterOptions, parts_of,
+    rewrite_part,
 };
 use skald_model::{Labels, RowsBuilder};
 use skald_testkit::log_lines;
+use std::num::NonZeroU64;
 use std::sync::LazyLock;
 
 /// Rows in the seed frames.
@@ -92,6 +94,21 @@ impl FieldChoice for ShortKeys {
     }
 }
 
+struct EqualLengths;
+
+impl Likeness for EqualLengths {
+    type Place = usize;
+    const LINE_BYTES_MAX: usize = 200;
+
+    fn place(&self, before: &[u8], _after: &[u8], _is_first: bool) -> Option<usize> {
+        (before.len() < 12).then_some(before.len() % 2)
+    }
+
+    fn class(&self, place: usize, word: &[u8]) -> Option<NonZeroU64> {
+        NonZeroU64::new((word.len() >> place) as u64)
+    }
+}
+
 /// Returns whether every way of reading succeeded, and asserts that the results have the requested size.
 fn read_in_every_way(object: &[u8], block: &BlockEntry) -> bool {
     let (mut decoder, entry) = (Decoder::new(), &block.frames[0]);
@@ -99,10 +116,15 @@ fn read_in_every_way(object: &[u8], block: &BlockEntry) -> bool {
     let found = frame.candidates(&FilterQuery::Contains { literal: b":200,\"a".to_vec(), ignore_case: true });
     assert!(found.iter().flatten().all(|found| found.len() == entry.rows as usize));
     let projection = frame.project(&ShortKeys, entry.rows as usize / 4..entry.rows as usize);
-    assert!(projection.iter().flatten().all(|found| found.ids.iter().all(|id| (*id as usize) < found.lines.ends.len())));
+    let cut = frame.cut_to(b"", &[false, true].map(|is_used| Capture { is_used, delimiter: Some(b" ") }), 0..entry.rows as usize);
+    assert!(
+        [&projection, &cut].into_iter().flatten().flatten().all(|found| found.ids.iter().all(|id| (*id as usize) < found.lines.ends.len()))
+    );
+    let (kinds, outlines) = (frame.kinds(&EqualLengths), frame.outlines(&(0..entry.rows).step_by(2).collect::<Vec<_>>()));
+    assert!(kinds.iter().all(|kinds| kinds.len() == entry.rows as usize));
     let lines = [1, 3, 31].map(|stride| frame.lines(&(0..entry.rows).step_by(stride).collect::<Vec<_>>()));
     for text in lines.iter().flatten() {
         assert!(text.bytes.len() <= entry.extent.raw_len as usize && text.ends.last() == Some(&(text.bytes.len() as u32)));
     }
-    found.is_ok() && projection.is_ok() && lines.iter().all(Result::is_ok)
+    found.is_ok() && projection.is_ok() && cut.is_ok() && kinds.is_ok() && outlines.is_ok() && lines.iter().all(Result::is_ok)
 }

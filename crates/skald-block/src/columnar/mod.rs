@@ -8,11 +8,13 @@
 //! Shapes and words are much smaller than the text. [`ColumnarFrame`] searches them instead of the lines, and assembles only the requested
 //! rows or fields. The column of a frequent field, and that of each metadata name, is a **page** that can be read alone. The byte layout is in `docs/formats/columnar-lines.md`.
 
+mod captures;
 mod dictionary;
 mod encode;
 mod field;
 mod frame;
 mod ids;
+mod kinds;
 mod literals;
 mod metadata;
 mod numbers;
@@ -30,9 +32,11 @@ mod syntax;
 mod tests;
 mod writer;
 
+pub use captures::Capture;
 pub(crate) use field::{FIELD_PAGES_MAX, FieldValues};
 pub use field::{FieldName, FieldPage};
 pub use frame::ColumnarFrame;
+pub use kinds::{Hole, Likeness};
 pub(crate) use metadata::MetadataPage;
 pub use project::{FieldChoice, Projection};
 pub use ranges::FieldRanges;

@@ -8,6 +8,7 @@ use super::render::is_pattern;
 use super::shape::{Shape, Shapes};
 use super::{COLUMNS_MAX, ColumnarFrame, SLOT, Syntax, Text};
 use crate::FormatError;
+use rustc_hash::FxHashMap;
 use std::ops::Range;
 
 /// Maximum number of word combinations deduplicated per frame. Shapes with more get one line per row.
@@ -40,25 +41,39 @@ impl ColumnarFrame<'_> {
         if !self.has_pages && !self.shapes.list.iter().zip(&used).any(is_reduced) {
             return Ok(None);
         }
-        let view = self.view(choice, &used);
+        let of_shape = |(shape, rows): (&Shape, &u32)| {
+            let syntax = shape.syntax.filter(|_| is_reduced((shape, rows)))?;
+            reduce(syntax, &self.texts[shape.text.range()], choice)
+        };
+        let reduced = self.shapes.list.iter().zip(&used).map(of_shape).collect();
+        self.project_onto(reduced, &used, rows).map(Some)
+    }
+
+    /// The lines of `rows` with each shape's `reduced` form, if it has one. `used` has the number of these rows of each shape.
+    pub(super) fn project_onto(
+        &mut self,
+        reduced: Vec<Option<Reduced>>,
+        used: &[u32],
+        rows: Range<usize>,
+    ) -> Result<Projection, FormatError> {
+        let view = self.view(reduced, used);
         view.slots.iter().try_for_each(|slot| self.load(usize::from(slot.column)))?;
         let (ids, firsts) = self.distinct_rows(&view, rows);
-        Ok(Some(Projection { lines: self.render(&view, &firsts)?, ids }))
+        Ok(Projection { lines: self.render(&view, &firsts)?, ids })
     }
 
     /// The reduced shapes. Those with no `used` rows are left empty.
-    fn view(&mut self, choice: &dyn FieldChoice, used: &[u32]) -> Shapes {
+    fn view(&mut self, reduced: Vec<Option<Reduced>>, used: &[u32]) -> Shapes {
         let mut view = Shapes::default();
-        for (number, shape) in self.shapes.list.iter().enumerate() {
-            let (text, slots) = (shape.text.range(), self.shapes.slots_of(number));
-            let syntax = shape.syntax.filter(|syntax| used[number] > 0 && choice.reduces(*syntax));
-            let (text, kept) = match syntax.and_then(|syntax| reduce(syntax, &self.texts[text.clone()], choice)) {
+        for (number, (shape, reduced)) in self.shapes.list.iter().zip(reduced).enumerate() {
+            let slots = self.shapes.slots_of(number);
+            let (text, kept) = match reduced {
                 Some(Reduced { text, slots }) => {
                     self.texts.extend_from_slice(&text);
                     (self.texts.len() - text.len()..self.texts.len(), slots)
                 }
                 None if used[number] == 0 => (0..0, Vec::new()),
-                None => (text, (0..slots.len()).collect()),
+                None => (shape.text.range(), (0..slots.len()).collect()),
             };
             for (slot, place) in view.push(shape.syntax, &self.texts, text).iter_mut().zip(kept) {
                 (slot.column, slot.place) = (slots[place].column, place as u32);
@@ -76,10 +91,10 @@ impl ColumnarFrame<'_> {
                 codes[column] = words.map(|(id, word)| if is_pattern(&self.texts[word.range()]) { COMBINATIONS_MAX } else { id }).collect();
             }
         }
-        let mut combinations = 0;
+        let mut combinations = Combinations::default();
         let keys: Vec<Key<'_>> = (0..view.list.len()).map(|shape| self.key(view, shape, &codes, &mut combinations)).collect();
         let mut ids = combinations_of(&self.rows, &keys);
-        let mut firsts = number_lines(&mut ids[rows.clone()], rows.start as u32, combinations);
+        let mut firsts = number_lines(&mut ids[rows.clone()], rows.start as u32, combinations.count);
         ids[..rows.start].fill(0);
         ids[rows.end..].fill(0);
         if firsts.len() > ids.len() / 2 {
@@ -90,8 +105,8 @@ impl ColumnarFrame<'_> {
         (ids, firsts)
     }
 
-    /// Allocates a range of combination numbers to a shape, if enough remain.
-    fn key<'k>(&'k self, view: &Shapes, shape: usize, codes: &'k [Vec<usize>], combinations: &mut usize) -> Key<'k> {
+    /// Gives a shape a range of combination numbers, if enough remain.
+    fn key<'k>(&'k self, view: &Shapes, shape: usize, codes: &'k [Vec<usize>], combinations: &mut Combinations<'k>) -> Key<'k> {
         let (mut shown, mut count, mut digits) = (view.slots_of(shape).iter().peekable(), 1, Vec::new());
         for slot in self.shapes.slots_of(shape).iter().filter(|slot| !codes[usize::from(slot.column)].is_empty()) {
             let (codes, ids) = (&codes[usize::from(slot.column)], &self.columns[usize::from(slot.column)].ids);
@@ -99,12 +114,24 @@ impl ColumnarFrame<'_> {
             count = count.max(weight * codes.len()).min(COMBINATIONS_MAX + 1);
             digits.push(Digit { column: slot.column, ids, codes, weight });
         }
-        if *combinations + count > COMBINATIONS_MAX {
-            return Key { first: COMBINATIONS_MAX, digits };
-        }
-        *combinations += count;
-        Key { first: *combinations - count, digits }
+        let form = (&self.texts[view.list[shape].text.range()], view.slots_of(shape).iter().map(|slot| slot.column).collect());
+        let first = *combinations.firsts.entry(form).or_insert_with(|| {
+            if combinations.count + count > COMBINATIONS_MAX {
+                return COMBINATIONS_MAX;
+            }
+            combinations.count += count;
+            combinations.count - count
+        });
+        Key { first, digits }
     }
+}
+
+/// The combination numbers given out so far.
+#[derive(Default)]
+struct Combinations<'k> {
+    count: usize,
+    /// The first number for each reduced text and its columns. Many shapes are the same once they are reduced.
+    firsts: FxHashMap<(&'k [u8], Vec<u8>), usize>,
 }
 
 /// Each row's combination number, or at least [`COMBINATIONS_MAX`] if it has none.
@@ -167,10 +194,11 @@ fn number_lines(ids: &mut [u32], first_row: u32, combinations: usize) -> Vec<u32
     firsts
 }
 
-struct Reduced {
-    text: Vec<u8>,
+/// A part of a shape.
+pub(super) struct Reduced {
+    pub(super) text: Vec<u8>,
     /// Indices of its slots in the full shape.
-    slots: Vec<usize>,
+    pub(super) slots: Vec<usize>,
 }
 
 /// Reduces a shape to the chosen fields and the objects around them. `None` if that is all of it.

@@ -19,6 +19,12 @@ pub struct Text {
     pub ends: Vec<u32>,
 }
 
+impl Text {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
+        super::cut(&self.bytes, &self.ends)
+    }
+}
+
 /// The values of a column that are needed.
 enum ValueSelection {
     All,

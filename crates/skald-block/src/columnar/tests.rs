@@ -177,6 +177,17 @@ fn chosen_fields_keep_the_objects_around_them() {
 }
 
 #[test]
+fn a_pattern_keeps_its_used_captures_unless_a_word_may_hold_a_delimiter() {
+    let lines: Vec<String> = (0..400).map(|row| format!("10.0.0.{row} - \"GET /a-b/{row}\" {} 17", 200 + row % 2)).collect();
+    let cut = |delimiter: &'static [u8]| {
+        let captures = [Capture { is_used: false, delimiter: Some(delimiter) }, Capture { is_used: true, delimiter: Some(b" ") }];
+        with_frame(&lines, |mut frame| frame.cut_to(b"", &captures, 0..400)).expect("sound").map(|found| found.lines)
+    };
+    assert_eq!(cut(b"\" "), Some(text_of(["\" 200 ", "\" 201 "])));
+    assert_eq!((cut(b"b/"), cut(b"7\" ")), (None, None));
+}
+
+#[test]
 fn thousands_of_keys_long_keys_and_deep_nesting_get_few_pages() {
     let many_keys = |row: usize| format!("{{{}}}", (0..3000).map(|key| format!(r#""k{}":{row}"#, key + row)).collect::<Vec<_>>().join(","));
     let long_key =

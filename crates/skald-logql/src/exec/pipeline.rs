@@ -1,18 +1,18 @@
 use super::batch::{Batch, Selection, Stats};
-use super::column_test::ColumnTest;
 use super::decolorize::decolorize;
-use super::extract::{Extractor, PutBuffers, extract_keys, extract_paths};
+use super::filters::column_test::ColumnTest;
+use super::filters::label_filter::{Condition, LabelItem, Test};
+use super::filters::line_filter::LineMatcher;
+use super::filters::probe::Probe;
 use super::format::{LabelFormatter, LineFormatter, Origin};
-use super::json::{self, JsonBuffers};
-use super::json_path::PathPart;
-use super::label_filter::{Condition, LabelItem, Test};
-use super::line_filter::LineMatcher;
-use super::logfmt::{self, LogfmtBuffers, LogfmtOptions};
-use super::probe::Probe;
+use super::parsers::extract::{Extractor, PutBuffers, extract_keys, extract_paths};
+use super::parsers::json::{self, JsonBuffers};
+use super::parsers::json_path::PathPart;
+use super::parsers::logfmt::{self, LogfmtBuffers, LogfmtOptions};
+use super::parsers::text_parser::{PatternParser, RegexpParser};
+use super::parsers::unpack;
 use super::profile::{Profile, ProfileClock};
 use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
-use super::text_parser::{PatternParser, RegexpParser};
-use super::unpack;
 use super::{Direction, ImpliedFilter, Reduction, RowChoice, StreamTest};
 use crate::template::Template;
 use skald_model::{Column, Labels, Timestamp};
@@ -365,7 +365,7 @@ impl Pipeline {
         let implied = self.implied_for(batch).flatten();
         let selection = &implied.fold(selection.clone(), |selection, filter| filter.filter_reduced(reduced, &selection));
         let mut columns = self.columns(batch.columns);
-        columns.retain(|at| fields.sees_metadata(batch.columns[*at].name()));
+        columns.retain(|at| fields.has_name(batch.columns[*at].name()));
         let (mut scratch, mut known) = (Scratch::default(), vec![None; reduced.distinct.ends.len()]);
         scratch.row.begin(batch.labels);
         let mut passes = |row: usize| {

@@ -1,6 +1,6 @@
 //! What storage may leave out of lines without changing an answer.
 
-use super::json::push_path;
+use super::parsers::json::push_path;
 use super::row::{EXTRACTED, names_error};
 use super::{FieldParser, Probe};
 use crate::ast::CompareOp;
@@ -15,6 +15,8 @@ pub enum Reduction {
     EmptyUnless(Probe),
     /// All that matters is which of these literals a line contains.
     Literals { literals: Vec<String>, ignore_case: bool },
+    /// Lines are read only by a `pattern` stage, which expects `prefix` and then these captures.
+    Captures { prefix: Vec<u8>, captures: Vec<CaptureUse> },
     /// Only these fields of well-formed JSON and logfmt lines are read.
     Fields(FieldUse),
     /// The first label filters need only these fields. Entries that pass them need their whole lines.
@@ -24,10 +26,18 @@ pub enum Reduction {
 impl Reduction {
     pub fn fields(&self) -> Option<&FieldUse> {
         match self {
-            Reduction::None | Reduction::EmptyUnless(_) | Reduction::Literals { .. } => None,
+            Reduction::None | Reduction::EmptyUnless(_) | Reduction::Literals { .. } | Reduction::Captures { .. } => None,
             Reduction::Fields(fields) | Reduction::FieldsFirst(fields) => Some(fields),
         }
     }
+}
+
+/// A capture of a `pattern` stage.
+#[derive(Debug, Clone)]
+pub struct CaptureUse {
+    pub is_used: bool,
+    /// The text that ends it. Without one it reaches to the end of the line.
+    pub delimiter: Option<Vec<u8>>,
 }
 
 /// The fields that the first steps of a pipeline use.
@@ -57,8 +67,8 @@ impl FieldUse {
         self.names.insert(name.trim_end_matches(EXTRACTED).to_owned());
     }
 
-    /// Whether metadata with this name can affect the filters in these steps.
-    pub(crate) fn sees_metadata(&self, name: &str) -> bool {
+    /// Whether a label with this name can affect these steps.
+    pub(crate) fn has_name(&self, name: &str) -> bool {
         names_error(name) || self.names.contains(name.trim_end_matches(EXTRACTED))
     }
 

@@ -1,6 +1,6 @@
 //! What storage needs to read in order to choose rows, before it builds them.
 
-use super::label_filter::{Condition, Test, is_plain_name};
+use super::filters::label_filter::{Condition, Test, is_plain_name};
 use super::pipeline::{PipelineParts, Step};
 use super::reduction::admits;
 use super::row::{EXTRACTED, names_error};

@@ -1,7 +1,7 @@
 //! A block on its way through a query: its rows are chosen first, and then built and handed to a state, frame by frame.
 
 use super::lent::{Lent, part};
-use super::operator::Operator;
+use super::operator::{FrameRun, Operator};
 use super::{Reading, columnar};
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
@@ -199,26 +199,31 @@ impl OpenBlock {
         self.wanted.iter().enumerate().filter_map(share).filter(|share| share.wanted_len() > 0).collect()
     }
 
-    /// Decodes the lines that `shares` need. Rows that turn out not to match may be deselected.
+    /// Decodes the lines that `shares` need. Rows that turn out not to match may be deselected, as are those that `state` takes
+    /// without their lines.
     pub(super) fn lines(
         &self,
         frame: &FrameEntry,
         shares: &mut [Share],
-        state: &impl Operator,
+        state: &mut impl Operator,
         decoder: &mut Decoder,
         reading: &Reading,
+        stats: &mut QueryStats,
     ) -> Result<FrameLines, FormatError> {
         let (entry, page) = (self.block.entry(), |extent: &Extent| self.page(extent));
         let last = shares.iter().filter_map(|share| share.wanted_rows().next_back()).max();
         match last.filter(|_| reading.needs.lines == LineNeed::Bytes) {
             None => Ok(FrameLines::None),
-            Some(_) if frame.extent.codec == Codec::Columnar => columnar::read(
-                decoder.columnar(frame, &entry.fields, page)?,
-                (self, frame),
-                shares,
-                reading,
-                (!self.is_searched).then_some(state),
-            ),
+            Some(_) if frame.extent.codec == Codec::Columnar => {
+                let mut stored = decoder.columnar(frame, &entry.fields, page)?;
+                let runs = shares.iter_mut().map(|share| FrameRun {
+                    batch: self.batch(share, None),
+                    first_row: share.in_frame(frame).start,
+                    wanted: &mut share.wanted,
+                });
+                stats.post_filter_lines += state.add_columns(&mut stored, &mut runs.collect::<Vec<_>>())?;
+                columnar::read(stored, (self, frame), shares, reading, (!self.is_searched).then_some(&*state))
+            }
             Some(last) => {
                 let bytes = decoder.frame(entry, frame, page, (self.line_ends[last] - frame.line_start) as usize)?;
                 Ok(FrameLines::Text(Text {

@@ -5,7 +5,7 @@ use super::block::{FrameLines, OpenBlock, Share};
 use super::operator::Operator;
 use crate::sources::filters::query_for;
 use crate::sources::unit::have_label;
-use skald_block::{ColumnarFrame, FieldChoice, FilterQuery, FormatError, FrameEntry, Syntax, Text};
+use skald_block::{Capture, ColumnarFrame, FieldChoice, FilterQuery, FormatError, FrameEntry, Syntax, Text};
 use skald_logql::exec::{FieldParser, FieldUse, Probe, Reduction};
 use std::ops::Range;
 
@@ -60,6 +60,11 @@ pub(super) fn read(
     let reduced = match &reading.reduction {
         Reduction::Fields(fields) => stored.project(&Choice(fields), span(shares, frame))?,
         Reduction::Literals { literals, ignore_case } => stored.reduce_to(literals, *ignore_case, span(shares, frame))?,
+        Reduction::Captures { prefix, captures } => {
+            let captures: Vec<_> =
+                captures.iter().map(|one| Capture { is_used: one.is_used, delimiter: one.delimiter.as_deref() }).collect();
+            stored.cut_to(prefix, &captures, span(shares, frame))?
+        }
         Reduction::None | Reduction::EmptyUnless(_) | Reduction::FieldsFirst(_) => None,
     };
     if let Some(projection) = reduced {

@@ -1,6 +1,7 @@
 //! The trait through which every kind of query takes its rows.
 
 use crate::sources::fetch::BlockRef;
+use skald_block::{ColumnarFrame, FormatError};
 use skald_logql::exec::{Batch, EvalError, Selection, Stats};
 use skald_model::Timestamp;
 
@@ -15,6 +16,12 @@ pub(crate) trait Operator: Sized + Send + 'static {
     /// Takes the selected rows of a batch. `order` is the place of its source and of its first row there, which orders the entries that a
     /// stream has at one time as they arrived.
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
+
+    /// Takes the wanted rows that it can straight from the columns of their lines, deselects them, and returns their number. The others are
+    /// then built and added.
+    fn add_columns(&mut self, _frame: &mut ColumnarFrame<'_>, _runs: &mut [FrameRun<'_>]) -> Result<u64, FormatError> {
+        Ok(0)
+    }
 
     /// Takes over a state of the same evaluation.
     fn merge(&mut self, other: Self) -> Result<(), EvalError>;
@@ -44,6 +51,15 @@ pub(crate) trait Operator: Sized + Send + 'static {
         others.into_iter().try_for_each(|other| self.merge(other))?;
         Ok(self.finish())
     }
+}
+
+/// The rows that a stream has in a columnar frame.
+pub(crate) struct FrameRun<'a> {
+    /// Without lines.
+    pub(crate) batch: Batch<'a>,
+    /// The row of the frame where the batch begins.
+    pub(crate) first_row: usize,
+    pub(crate) wanted: &'a mut Selection,
 }
 
 /// Groups blocks into parts. Its states must never be settled, since a block that is passed over does not finish its part.

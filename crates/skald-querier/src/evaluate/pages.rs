@@ -20,7 +20,7 @@ impl Reading {
         let can_choose = match self.reduction {
             Reduction::FieldsFirst(_) => true,
             Reduction::None | Reduction::EmptyUnless(_) => self.choice.searches_lines() && !self.probe.is_anything(),
-            Reduction::Fields(_) | Reduction::Literals { .. } => false,
+            Reduction::Fields(_) | Reduction::Literals { .. } | Reduction::Captures { .. } => false,
         };
         can_choose && is_columnar(block)
     }

@@ -21,12 +21,17 @@ pub(super) async fn patterns(State(querier): State<Querier>, request: Request) -
         lines_min: named("min_lines", Shown::DEFAULT.lines_min)?,
         limit: named("max_patterns", Shown::DEFAULT.limit as u64)? as usize,
     };
+    let wants_rest = params.switch("rest")?;
     let request = PatternsRequest { text: params.get("query").to_owned(), start, end, step: params.step(start, end)?, shown };
     let mut found = querier.patterns(&caller, request).await?;
     let mut answer = serde_json::json!({ "status": "success" });
-    if found.rest > 0 {
-        let (rest, Shown { lines_min, limit }) = (found.rest, shown);
+    let (rest, Shown { lines_min, limit }) = (found.rest_lines(), shown);
+    if rest > 0 {
         answer["lines_without_pattern"] = rest.into();
+    }
+    if wants_rest {
+        answer["rest"] = serde_json::json!({ "samples": found.rest });
+    } else if rest > 0 {
         found.warnings.push(format!(
             "{rest} of the lines are under none of these patterns: only the {limit} most frequent patterns (max_patterns) with {lines_min} or more lines (min_lines) are listed"
         ));
@@ -39,6 +44,5 @@ pub(super) async fn patterns(State(querier): State<Querier>, request: Request) -
 }
 
 fn to_json(pattern: Pattern) -> Value {
-    let samples: Vec<[Value; 2]> = pattern.samples.into_iter().map(|(seconds, lines)| [seconds.into(), lines.into()]).collect();
-    serde_json::json!({ "pattern": pattern.text, "level": pattern.level.as_str(), "samples": samples })
+    serde_json::json!({ "pattern": pattern.text, "level": pattern.level.as_str(), "samples": pattern.samples })
 }

@@ -84,7 +84,8 @@ impl Params {
         })
     }
 
-    fn switch(&self, name: &str) -> Result<bool, ParamError> {
+    /// A parameter that is `true` or `false`, which is the default.
+    pub(crate) fn switch(&self, name: &str) -> Result<bool, ParamError> {
         match self.get(name) {
             "" | "false" => Ok(false),
             "true" => Ok(true),

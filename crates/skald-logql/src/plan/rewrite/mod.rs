@@ -20,7 +20,6 @@ mod matchers_from_filters;
 mod needed_columns;
 mod reduced_lines;
 mod series_by_column;
-mod stop_at_limit;
 mod sum_at_leaf;
 #[cfg(test)]
 pub(in crate::plan) mod tests;

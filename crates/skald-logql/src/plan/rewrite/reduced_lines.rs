@@ -1,4 +1,4 @@
-//! For columnar lines, reads only the fields that stages use.
+//! For columnar lines, reads only the fields and captures that stages use.
 //!
 //! Its equivalence test needs columnar storage, so it is in `skald-querier`, `evaluate/columnar/tests.rs`.
 
@@ -20,10 +20,15 @@ pub(super) fn reduction(line_filters: &[LineMatcher], steps: &[Step], hints: &Hi
         Step::Json | Step::Logfmt(_) => hints.required.is_some(),
         _ => reads_fields(step) || !step.reads_line(),
     };
-    if result == LineNeed::None && line_filters.is_empty() && steps.iter().all(names_its_fields) {
+    if result == LineNeed::None && line_filters.is_empty() {
         let mut fields = field_use(steps, hints);
         hints.required.iter().flatten().for_each(|name| fields.add(name));
-        return Reduction::Fields(fields);
+        if steps.iter().all(names_its_fields) {
+            return Reduction::Fields(fields);
+        }
+        if let [Step::Pattern(parser)] = steps.iter().filter(|step| step.reads_line()).collect::<Vec<_>>()[..] {
+            return parser.reduction(|label| hints.required.is_none() || fields.has_name(label));
+        }
     }
     let plain = steps.iter().take_while(|step| reads_fields(step) || matches!(step, Step::Filter(_) | Step::Drop(_) | Step::Keep(_)));
     match steps[..plain.count()].iter().rposition(|step| matches!(step, Step::Filter(_))) {

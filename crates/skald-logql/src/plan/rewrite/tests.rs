@@ -437,3 +437,8 @@ fn switches_are_a_set() {
     assert_eq!(some.iter().map(Rewrite::name).collect::<Vec<_>>(), ["sum_at_leaf"]);
     assert_eq!(Rewrites::ALL.iter().count(), Rewrite::ALL.len());
 }
+
+/// The querier applies this rewrite, so it has no module here.
+mod stop_at_limit {
+    super::same_answers_without!(StopAtLimit);
+}

@@ -10,7 +10,8 @@ use skald_logql::exec::{Batch, EvalError, FieldReader, LogCollector, Selection, 
 use skald_logql::plan::{Params, Plan, plan};
 use skald_model::{Labels, Rows, RowsBuilder, TimeRange, Timestamp};
 use skald_runtime::identified;
-use skald_testkit::{SeededRandom, labels, log_lines};
+use skald_store::ObjectStore;
+use skald_testkit::{InlinePool, SeededRandom, labels, log_lines};
 use std::sync::Arc;
 use tower::ServiceExt;
 
@@ -18,6 +19,7 @@ use tower::ServiceExt;
 const PARSERS: &[&str] = &[
     "| json", "| json", "| json", "| logfmt", "| logfmt", "| logfmt --strict", "| logfmt --keep-empty", "| json | logfmt", "| logfmt | json", "| json a, n", "| logfmt n, a=\"b\"",
     "| json a=\"a.b\", n=\"b.n\", b=\"b\"", "| json a=\"a[1].a\", n=`[\"a.b\"]`", "| logfmt --strict n=\"a_b\"", "| json b=\"n\" | json", "| unpack", "| pattern \"<a> <n> <_>\"", "",
+    "| pattern `<_>=<n> <b>`", "| pattern `took <n> <_> <a>`", "| pattern `<_>\":<a>,<_>0<n>`",
     "|= \"0\"", "!= \"ok\"", "|~ \"(?i)ERROR|get\"",
 ];
 #[rustfmt::skip]
@@ -65,7 +67,7 @@ fn world(streams: &[(Labels, Rows)], options: Option<WriterOptions>) -> World {
 
 /// The response data, with the error message in place of the result on failure.
 async fn ask(world: &World, query: &str, direction: &str) -> Value {
-    let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
+    let query = encoded(query);
     let uri = format!("/loki/api/v1/query_range?start=10&end=400&step=45&limit=30&direction={direction}&query={query}");
     let request = axum::http::Request::get(uri).body(Body::empty()).expect("a request");
     let answer = identified(world.querier.routes(), false).oneshot(request).await.expect("routers do not fail");
@@ -134,6 +136,75 @@ async fn answers_about_a_fleet_from_columns_from_text_and_from_memory_are_equal(
         }
     }
     assert!(3 * with_results > asked, "{with_results} of {asked} queries found something");
+}
+
+/// A pattern that `line` fits, with delimiters that are taken from it.
+fn pattern_for(line: &str, random: &SeededRandom) -> String {
+    let (mut rest, mut pattern): (Vec<char>, _) = (line.chars().filter(|char| !matches!(char, '<' | '>')).collect(), String::new());
+    for name in ["", "<_>", "<a>", "<_>", "<b>"].into_iter().skip(random.below(3) as usize) {
+        let skipped = if name.is_empty() { 0 } else { random.below(rest.len() as u64 / 2 + 1) as usize };
+        // Mostly between words.
+        let start = (skipped..rest.len()).find(|at| name.is_empty() || rest[*at] == ' ' || random.below(20) == 0).unwrap_or(rest.len());
+        let delimiter: String = rest.drain(..rest.len().min(start + 1 + random.below(5) as usize / 2)).skip(start).collect();
+        pattern += &format!("{name}{delimiter}");
+        if delimiter.is_empty() {
+            break;
+        }
+    }
+    pattern
+}
+
+#[tokio::test]
+async fn captures_from_columns_and_from_memory_are_equal() {
+    let (mut asked, mut with_labels) = (0, 0);
+    for seed in 0..u64::from(skald_testkit::property(18).cases) {
+        let of_service = skald_testkit::fleet::service_entries(seed, 200).into_iter().map(|entry| entry.line.into_bytes());
+        let (random, lines) = (SeededRandom::new(seed), if seed / 9 % 2 == 0 { of_service.collect() } else { log_lines(seed, 200) });
+        let streams = [(labels(&[("app", "a")]), rows(&lines, None))];
+        let [memory, columns] = [None, Some(WriterOptions::dense())].map(|options| world(&streams, options));
+        for by in ["a", "b", "a, b"].repeat(3) {
+            let pattern = pattern_for(&String::from_utf8_lossy(&lines[random.below(200) as usize]), &random);
+            let query = format!("sum by ({by}) (count_over_time({{app=\"a\"}} | pattern {pattern:?} [2m]))");
+            let want = ask(&memory, &query, "backward").await["result"].take();
+            assert_eq!(ask(&columns, &query, "backward").await["result"], want, "seed {seed}: {query}");
+            asked += 1;
+            with_labels += usize::from(want.as_array().is_some_and(|series| series.iter().any(|series| series["metric"] != json!({}))));
+        }
+    }
+    assert!(2 * with_labels > asked, "{with_labels} of {asked} queries captured something");
+}
+
+#[tokio::test]
+async fn the_bounds_of_metadata_rule_out_blocks() {
+    let mut rows = RowsBuilder::default();
+    for row in 0..600 {
+        rows.push(Timestamp(10_000_000_000 + row), b"a line");
+        rows.set_metadata("took", row.to_string().as_bytes(), false);
+    }
+    let world = world(&[(labels(&[("app", "a")]), rows.finish())], Some(WriterOptions { block_bytes: 2000, ..WriterOptions::default() }));
+    let mut found = ask(&world, r#"sum(count_over_time({app="a"} | took >= 590 [1m]))"#, "backward").await;
+    assert_eq!(found["result"][0]["values"][0][1], "10");
+    let rows = found["stats"]["summary"]["totalLinesProcessed"].take().as_u64();
+    assert!(rows.is_some_and(|rows| rows < 300), "{rows:?}");
+}
+
+#[tokio::test]
+async fn a_damaged_page_costs_only_the_rows_of_its_block_and_only_queries_that_read_it() {
+    let lines: Vec<String> = (0..600).map(|row| format!(r#"{{"a":"x{}","status":{}}}"#, 1000 + row, 200 + row % 2)).collect();
+    let options = WriterOptions { block_bytes: 200 * lines[0].len(), ..WriterOptions::default() };
+    let world = world(&[(labels(&[("app", "a")]), rows(&lines, None))], Some(options));
+    let object = world.catalog.tables(&tenant("fake"), TimeRange::ALL).await[0].objects[0].clone();
+    let (footer, _) = world.catalog.streams_of(&object, &InlinePool).await.expect("it is there");
+    let page = footer.blocks[1].fields.iter().find(|field| field.name.to_string() == "a").expect("it has a page").extent;
+    let mut bytes = world.store.get_range(&object.path, 0..object.size).await.expect("it is there").to_vec();
+    bytes[page.offset as usize] ^= 1;
+    world.store.put(&object.path, bytes.into()).await.expect("it is in memory");
+    for (field, rows, warnings) in [("status", 600, 0), ("a", 600 - footer.blocks[1].rows, 1)] {
+        let query = format!("sum(count_over_time({{app=\"a\"}} | json | {field} != `` [1h]))");
+        let found = get(&world, &format!("query?time=400&query={}", encoded(&query))).await;
+        assert_eq!(found["data"]["result"][0]["value"][1], rows.to_string(), "{found}");
+        assert_eq!(found["warnings"].as_array().map_or(0, Vec::len), warnings, "{found}");
+    }
 }
 
 #[tokio::test]
@@ -225,6 +296,7 @@ async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
         (r#"sum(count_over_time({app="a"} | json | status >= 500 [1h]))"#, 1, 2 * r#"{"status":200}"#.len()),
         (r#"sum(count_over_time({app="a"} !~ "fail.+" [1h]))"#, 2, len),
         (r#"sum(count_over_time({app="a"} |= "msg" != "fail" [1h]))"#, 2, "msg|msg|fail|msg|".len()),
+        (r#"sum by (a) (count_over_time({app="a"} | pattern `<_>,"status":<a>,` [1h]))"#, 2, 3 * r#","status":200,"#.len()),
         (r#"{app="a"} | json | status > 500"#, 0, 0),
         (r#"{app="a"} | json | msg != "fine""#, 2, len),
         (r#"{app="a"} |= "fai""#, 2, len),
@@ -244,11 +316,17 @@ async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
 
 /// The response of a detected fields endpoint.
 async fn detected(world: &World, path: &str, query: &str, line_limit: usize) -> Value {
-    let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
-    let uri = format!("/loki/api/v1/{path}?start=10&end=400&line_limit={line_limit}&query={query}");
-    let request = axum::http::Request::get(uri).body(Body::empty()).expect("a request");
+    get(world, &format!("{path}?start=10&end=400&line_limit={line_limit}&query={}", encoded(query))).await
+}
+
+fn encoded(query: &str) -> String {
+    form_urlencoded::byte_serialize(query.as_bytes()).collect()
+}
+
+async fn get(world: &World, path: &str) -> Value {
+    let request = axum::http::Request::get(format!("/loki/api/v1/{path}")).body(Body::empty()).expect("a request");
     let answer = identified(world.querier.routes(), false).oneshot(request).await.expect("routers do not fail");
-    assert_eq!(answer.status().as_u16(), 200, "{path}: {query}");
+    assert_eq!(answer.status().as_u16(), 200, "{path}");
     serde_json::from_slice(&answer.into_body().collect().await.expect("it is in memory").to_bytes()).expect("JSON")
 }
 

@@ -1,11 +1,13 @@
 //! The second pass over the lines, which counts each under a template.
 
+use super::kinds::KnownKinds;
 use super::sample::Sample;
 use super::selected::{Lines, place};
 use super::templates::Templates;
 use super::tokens::Tokens;
-use crate::evaluate::operator::Operator;
+use crate::evaluate::operator::{FrameRun, Operator};
 use rustc_hash::FxHashMap;
+use skald_block::{ColumnarFrame, FormatError};
 use skald_logql::exec::{Batch, EvalError, Selection, Stats};
 use skald_logql::plan::LogPlan;
 use skald_model::Timestamp;
@@ -44,24 +46,20 @@ pub(super) struct Counting {
     templates: Arc<Templates>,
     buckets: Buckets,
     tokens: Tokens,
-    /// Lines by pattern and bucket.
-    counts: FxHashMap<(u32, u32), u64>,
-    missed: u64,
-    /// A sample of the missed lines.
+    kinds: KnownKinds,
+    counts: Counts,
+    /// A sample of the lines that match no template.
     sample: Sample,
 }
 
-pub(super) struct Counts {
-    /// Lines by pattern and bucket.
-    pub(super) by_pattern: FxHashMap<(u32, u32), u64>,
-    /// Lines that match no template.
-    pub(super) missed: u64,
-}
+/// Lines by pattern, if they have one, and bucket.
+pub(super) type Counts = FxHashMap<(Option<u32>, u32), u64>;
 
 impl Counting {
     /// `sample` collects lines that match no template.
     pub(super) fn new(plan: Arc<LogPlan>, templates: Arc<Templates>, buckets: Buckets, sample: Sample) -> Self {
-        Counting { lines: Lines::new(plan), templates, buckets, tokens: Tokens::default(), counts: FxHashMap::default(), missed: 0, sample }
+        let (tokens, kinds, counts) = Default::default();
+        Counting { lines: Lines::new(plan), templates, buckets, tokens, kinds, counts, sample }
     }
 }
 
@@ -70,32 +68,48 @@ impl Operator for Counting {
     type Output = (Counts, Sample);
 
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError> {
-        let Counting { lines, templates, buckets, tokens, counts, missed, sample } = self;
+        let Counting { lines, templates, buckets, tokens, counts, sample, .. } = self;
         let stream = batch.labels.fingerprint().0;
         Ok(lines.each(batch, selection, |line| {
             tokens.read(line.bytes);
-            match templates.classify(line.level, line.bytes, tokens) {
-                Some(pattern) => *counts.entry((pattern, buckets.of(line.timestamp))).or_default() += 1,
-                None => {
-                    *missed += 1;
-                    sample.offer(place(stream, order, &line), line.level, line.bytes);
-                }
+            let pattern = templates.classify(line.level, line.bytes, tokens);
+            *counts.entry((pattern, buckets.of(line.timestamp))).or_default() += 1;
+            if pattern.is_none() {
+                sample.offer(place(stream, order, &line), line.level, line.bytes);
             }
         }))
     }
 
+    fn add_columns(&mut self, frame: &mut ColumnarFrame<'_>, runs: &mut [FrameRun<'_>]) -> Result<u64, FormatError> {
+        let (plan, mut taken) = (self.lines.plan(), 0);
+        if !plan.pipeline().stages().is_empty() {
+            return Ok(0);
+        }
+        let (patterns, range) = (self.kinds.patterns(frame, runs, &self.templates)?, plan.range());
+        for FrameRun { batch, first_row, wanted } in runs {
+            **wanted = wanted.filter(batch.len(), |row| {
+                let (pattern, at) = (patterns[*first_row + row], Timestamp(batch.timestamps[row]));
+                if pattern.is_some() && range.contains(at) {
+                    *self.counts.entry((pattern, self.buckets.of(at))).or_default() += 1;
+                    taken += 1;
+                }
+                pattern.is_none()
+            });
+        }
+        Ok(taken)
+    }
+
     fn merge(&mut self, other: Self) -> Result<(), EvalError> {
         other.counts.into_iter().for_each(|(key, count)| *self.counts.entry(key).or_default() += count);
-        self.missed += other.missed;
         self.sample.merge(other.sample);
         Ok(())
     }
 
     fn finish(self) -> (Counts, Sample) {
-        (Counts { by_pattern: self.counts, missed: self.missed }, self.sample)
+        (self.counts, self.sample)
     }
 
     fn heap_bytes(&self) -> usize {
-        self.counts.capacity() * COUNT_BYTES + self.sample.heap_bytes()
+        self.counts.capacity() * COUNT_BYTES + self.kinds.heap_bytes() + self.sample.heap_bytes()
     }
 }

@@ -5,11 +5,13 @@
 //! 3. **Learn** (`learn`). Lines whose words are mostly equal form a cluster, as in Drain. A cluster splits where a few words dominate (`Accepted`, `Failed`).
 //! 4. **Render** (`render`) with `<_>` for what varies, and check the text against the cluster's lines with the engine's own `|>` filter.
 //! 5. **Count** (`count`, `templates`) every line under the first template that matches it, or under none, so counts are exact and merge in any order. If many
-//!    unmatched lines look alike, they get one more round.
+//!    unmatched lines look alike, they get one more round. Without stages in the query, stored rows are counted by their kinds (`kinds`,
+//!    `vocabulary`), of which only one line each is looked at.
 //!
 //! By default an answer has the 300 most frequent patterns that have at least 30 lines. It counts the lines that are under none of them.
 
 mod count;
+mod kinds;
 mod learn;
 mod line;
 mod render;
@@ -20,6 +22,7 @@ mod templates;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod vocabulary;
 
 use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
@@ -90,8 +93,8 @@ impl Shown {
 pub struct Patterns {
     /// The top patterns, most frequent first.
     pub patterns: Vec<Pattern>,
-    /// Number of lines not covered by `patterns`.
-    pub rest: u64,
+    /// The lines not covered by `patterns`, as in [`Pattern::samples`].
+    pub rest: Vec<(i64, u64)>,
     /// Describes any missing data.
     pub warnings: Vec<String>,
 }
@@ -156,7 +159,7 @@ impl Querier {
                 move || Counting::new(plan.clone(), templates.clone(), buckets, Sample::new(MISSED_LINES, MISSED_MEMORY))
             };
             let (counts, sample) = self.read(caller, &plan, units.clone(), new_state, read).await?;
-            let missed = counts.missed;
+            let missed: u64 = counts.iter().filter(|((pattern, _), _)| pattern.is_none()).map(|(_, lines)| lines).sum();
             let answer = finish(&templates, counts, buckets, shown);
             if rounds.len() == ROUNDS_MAX || missed < shown.lines_min {
                 return Ok(answer);
@@ -225,13 +228,18 @@ impl Read {
 }
 
 impl Patterns {
+    /// Number of lines not covered by `patterns`.
+    pub fn rest_lines(&self) -> u64 {
+        self.rest.iter().map(|(_, lines)| lines).sum()
+    }
+
     /// Whether new patterns with these estimated line counts would noticeably improve the result.
     fn would_gain(&self, shown: Shown, lines: impl Iterator<Item = u64>) -> bool {
         let counted: u64 = self.patterns.iter().map(|pattern| pattern.lines).sum();
         let least = self.patterns.get(shown.limit.saturating_sub(1)).map_or(shown.lines_min, |last| last.lines + 1);
         let gain: u64 = lines.filter(|lines| *lines >= least).sum();
         // Who asks for rare patterns wants them however small their share is.
-        gain > if shown.lines_min < Shown::DEFAULT.lines_min { 0 } else { (counted + self.rest) / GAIN_SHARE }
+        gain > if shown.lines_min < Shown::DEFAULT.lines_min { 0 } else { (counted + self.rest_lines()) / GAIN_SHARE }
     }
 }
 
@@ -275,24 +283,22 @@ fn streams_of(unit: &Unit) -> impl Iterator<Item = u64> {
 }
 
 fn finish(templates: &Templates, counts: Counts, buckets: Buckets, shown: Shown) -> Patterns {
-    let mut by_pattern: BTreeMap<u32, Vec<(u32, u64)>> = BTreeMap::new();
-    for ((pattern, bucket), count) in counts.by_pattern {
-        by_pattern.entry(pattern).or_default().push((bucket, count));
+    let mut by_pattern: BTreeMap<Option<u32>, Vec<(i64, u64)>> = BTreeMap::new();
+    for ((pattern, bucket), count) in counts {
+        by_pattern.entry(pattern).or_default().push((buckets.seconds(bucket), count));
     }
-    let (mut patterns, mut rest) = (Vec::new(), counts.missed);
-    for (number, mut samples) in by_pattern {
-        let lines = samples.iter().map(|(_, count)| count).sum();
-        if lines < shown.lines_min {
-            rest += lines;
-            continue;
-        }
+    let missed = by_pattern.remove(&None).unwrap_or_default();
+    let pattern = |(number, mut samples): (Option<u32>, Vec<(i64, u64)>)| {
         samples.sort_unstable();
-        let (level, text) = templates.pattern(number);
-        let samples = samples.into_iter().map(|(bucket, count)| (buckets.seconds(bucket), count)).collect();
-        patterns.push(Pattern { text: text.to_owned(), level, lines, samples });
-    }
+        let (level, text) = templates.pattern(number?);
+        Some(Pattern { text: text.to_owned(), level, lines: samples.iter().map(|(_, count)| count).sum(), samples })
+    };
+    let mut patterns: Vec<Pattern> = by_pattern.into_iter().filter_map(pattern).collect();
     patterns.sort_by(|a, b| b.lines.cmp(&a.lines).then_with(|| (&a.text, a.level).cmp(&(&b.text, b.level))));
-    rest += patterns.iter().skip(shown.limit).map(|pattern| pattern.lines).sum::<u64>();
-    patterns.truncate(shown.limit);
-    Patterns { patterns, rest, warnings: Vec::new() }
+    let listed = patterns.partition_point(|pattern| pattern.lines >= shown.lines_min).min(shown.limit);
+    let mut rest = BTreeMap::new();
+    for (seconds, count) in patterns.drain(listed..).flat_map(|pattern| pattern.samples).chain(missed) {
+        *rest.entry(seconds).or_default() += count;
+    }
+    Patterns { patterns, rest: rest.into_iter().collect(), warnings: Vec::new() }
 }

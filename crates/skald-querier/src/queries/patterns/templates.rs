@@ -1,6 +1,7 @@
 //! Matches lines against learned templates.
 
 use super::tokens::Tokens;
+use super::vocabulary::Vocabulary;
 use rustc_hash::FxHashMap;
 use skald_logql::exec::LinePattern;
 use skald_model::Level;
@@ -23,6 +24,7 @@ pub(super) struct Template {
 pub(super) struct Templates {
     groups: FxHashMap<(Level, u64), Vec<Candidate>>,
     patterns: Vec<(Level, String)>,
+    vocabulary: Vocabulary,
 }
 
 #[derive(Debug)]
@@ -47,6 +49,7 @@ impl Templates {
                 let pattern = *by_text.entry((*level, text)).or_insert(next);
                 if pattern == next {
                     all.patterns.push((*level, text.clone()));
+                    matcher.literals().for_each(|literal| all.vocabulary.add(literal));
                 }
                 all.groups.entry((*level, *shape)).or_default().push(Candidate { literals: literals.clone(), matcher, pattern });
             }
@@ -62,6 +65,10 @@ impl Templates {
         };
         let candidates = self.groups.get(&(level, tokens.shape))?;
         candidates.iter().find(|candidate| has(&candidate.literals) && candidate.matcher.matches(line)).map(|found| found.pattern)
+    }
+
+    pub(super) fn vocabulary(&self) -> &Vocabulary {
+        &self.vocabulary
     }
 
     /// Level and text of a pattern.

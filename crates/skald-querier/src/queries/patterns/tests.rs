@@ -191,10 +191,10 @@ fn counts_are_the_same_however_the_lines_are_split() {
         super::finish(&templates, all.finish().0, Buckets::new(Timestamp::from_secs(100), 10_000_000_000), super::Shown::DEFAULT)
     };
     let (whole, parts) = (take(600), take(25));
-    assert_eq!((&whole.patterns, whole.rest), (&parts.patterns, parts.rest));
+    assert_eq!((&whole.patterns, &whole.rest), (&parts.patterns, &parts.rest));
     let shown: Vec<_> = whole.patterns.iter().map(|pattern| (pattern.text.as_str(), pattern.level, pattern.lines)).collect();
     // Of 200 lines from 100 to 200 s, a fifth of the odd ones is filtered out.
     assert_eq!(shown, [("request <_> took <_>", Level::Info, 100), ("request <_> took <_>", Level::Unknown, 80)]);
     assert_eq!(whole.patterns[0].samples, (10..20).map(|ten| (ten * 10, 10)).collect::<Vec<_>>());
-    assert_eq!(whole.rest, 0);
+    assert_eq!(whole.rest, []);
 }

@@ -200,6 +200,11 @@ fn chunk_end(line: &[u8], start: usize, seen: usize) -> (usize, u8) {
     }
 }
 
+/// Whether no chunk can have this byte.
+pub(super) fn always_ends_chunk(byte: u8) -> bool {
+    CLASS[usize::from(byte)] == 0 && !matches!(byte, b'=' | b',' | b';' | b'|')
+}
+
 /// Whether the chunk continues past a delimiter: a comma between digits, or a separator in a path's query string.
 fn goes_on(line: &[u8], start: usize, at: usize) -> bool {
     let digit = |at: usize| line.get(at).is_some_and(u8::is_ascii_digit);

@@ -1,0 +1,11 @@
+//! Parsers, which turn the text of a line into labels.
+
+pub(super) mod extract;
+pub(super) mod fields;
+pub(super) mod json;
+pub(super) mod json_path;
+pub(super) mod leads;
+pub(super) mod logfmt;
+pub(super) mod scan;
+pub(super) mod text_parser;
+pub(super) mod unpack;
