@@ -51,7 +51,7 @@ pub(crate) use format::{LabelFormatter, LineFormatter};
 pub(crate) use logs::log_result::LogRequest;
 pub(crate) use metrics::binary::{apply, apply_scalar, join};
 pub(crate) use metrics::bounds::Account;
-pub(crate) use metrics::leaf::{LeafValue, TopLimit};
+pub(crate) use metrics::leaf::{LeafValue, SeriesUse, TopLimit};
 pub(crate) use metrics::replace::Replacer;
 pub(crate) use metrics::samples::SampleFold;
 pub(crate) use metrics::series_key::{SeriesKey, sorted_names};

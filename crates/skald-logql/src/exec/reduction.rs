@@ -81,12 +81,18 @@ impl FieldUse {
 
     /// Whether the value at this key path is used.
     pub fn needs(&self, keys: &[&[u8]]) -> bool {
-        let mut name = Vec::with_capacity(32);
-        keys.iter().for_each(|key| push_path(&mut name, key));
-        while name.ends_with(EXTRACTED.as_bytes()) {
-            name.truncate(name.len() - EXTRACTED.len());
+        let mut joined = Vec::new();
+        let mut name: &[u8] = match keys {
+            [key] if key.iter().all(|byte| byte.is_ascii_alphabetic() || *byte == b'_') => key,
+            _ => {
+                keys.iter().for_each(|key| push_path(&mut joined, key));
+                &joined
+            }
+        };
+        while let Some(shorter) = name.strip_suffix(EXTRACTED.as_bytes()) {
+            name = shorter;
         }
-        self.names.contains(&*super::batch::text(&name))
+        self.names.iter().any(|used| used.as_bytes() == name)
             || self.paths.iter().any(|path| path.iter().map(String::as_bytes).eq(keys.iter().copied()))
     }
 

@@ -4,7 +4,7 @@ use super::metric::Node;
 use super::rewrite::{Rewrite, Rewrites};
 use super::{Direction, LogPlan, MetricPlan, Plan};
 use crate::ast::{Expr, MetricExpr, RangeAggregation};
-use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey};
+use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse};
 use crate::units::format_fixed;
 use skald_model::TimeRange;
 
@@ -153,7 +153,8 @@ impl MetricPlan {
         };
         note(Rewrite::SeriesByColumn, leaf.by_column);
         note(Rewrite::SumAtLeaf, self.sums[at]);
-        note(Rewrite::TopAtLeaf, self.tops[at].is_some());
+        note(Rewrite::TopAtLeaf, matches!(self.uses[at], SeriesUse::Top(_)));
+        note(Rewrite::CountAtLeaf, matches!(self.uses[at], SeriesUse::Number));
         note(Rewrite::CountsFromDirectory, leaf.counts_runs && leaf.needs().lines != LineNeed::Bytes);
         let name = ranges.get(at).map_or("count_over_time", |range| range.op.name());
         let mut operator = Operator::new(name, Vec::new()).reads(at, leaf.selector(), leaf.fetch(), leaf.pipeline(), rewrites);

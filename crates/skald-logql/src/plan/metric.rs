@@ -8,7 +8,7 @@ use crate::ast::{
 };
 use crate::exec::{
     Account, Bounds, EvalError, LabelSet, LeafState, LeafValue, LineNeed, MetricResult, ProfileClock, RangeLeaf, Replacer, RequiredColumns,
-    SampleFold, Selector, SeriesKey, StepVectors, Steps, TopLimit, Unbounded, Windows, aggregate, apply, apply_scalar, join, result,
+    SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar, join, result,
     scalar_result,
 };
 use skald_model::Timestamp;
@@ -23,8 +23,8 @@ const INNER_SERIES_MAX: usize = 5_000_000;
 pub struct MetricPlan {
     pub(super) root: Node,
     pub(super) leaves: Vec<Arc<RangeLeaf>>,
-    /// For each leaf, any top-k limit pushed down to it.
-    pub(super) tops: Vec<Option<TopLimit>>,
+    /// For each leaf, what is needed of its series.
+    pub(super) uses: Vec<SeriesUse>,
     /// For each leaf, whether a `sum` was pushed down to it.
     pub(super) sums: Vec<bool>,
     steps: Steps,
@@ -84,7 +84,7 @@ impl MetricPlan {
             profile,
             instant,
             leaves: Vec::new(),
-            tops: Vec::new(),
+            uses: Vec::new(),
             sums: Vec::new(),
             template_cost: 0,
             series_max,
@@ -96,7 +96,7 @@ impl MetricPlan {
         Ok(MetricPlan {
             root,
             leaves: builder.leaves,
-            tops: builder.tops,
+            uses: builder.uses,
             sums: builder.sums,
             steps,
             instant,
@@ -132,7 +132,7 @@ impl MetricPlan {
         let mut values = Vec::with_capacity(states.len());
         for (at, state) in states.into_iter().enumerate() {
             let leaf = Arc::clone(state.leaf());
-            let vectors = StepVectors::from_counts(&leaf, state.into_series(self.tops[at], &account)?, &account)?;
+            let vectors = StepVectors::from_counts(&leaf, state.into_series(self.uses[at], &account)?, &account)?;
             account.add(vectors.heap_bytes())?;
             values.push(Some(vectors));
         }
@@ -216,7 +216,7 @@ struct Builder {
     profile: Option<ProfileClock>,
     instant: bool,
     leaves: Vec<Arc<RangeLeaf>>,
-    tops: Vec<Option<TopLimit>>,
+    uses: Vec<SeriesUse>,
     sums: Vec<bool>,
     /// Total cost of the patterns in templates so far.
     template_cost: usize,
@@ -260,7 +260,9 @@ impl Builder {
         }
         let inner = Box::new(self.node(&vector.inner, false)?);
         if let Node::Leaf(leaf) = *inner {
-            self.tops[leaf] = rewrite::top_of(self.rewrites.has(Rewrite::TopAtLeaf), vector);
+            let top = rewrite::top_of(self.rewrites.has(Rewrite::TopAtLeaf), vector).map(SeriesUse::Top);
+            let number = rewrite::only_counts(self.rewrites.has(Rewrite::CountAtLeaf), vector).then_some(SeriesUse::Number);
+            self.uses[leaf] = top.or(number).unwrap_or(SeriesUse::All);
         }
         Ok(Node::Aggregate { op: vector.op, parameter: vector.parameter, grouping: vector.grouping.clone(), inner })
     }
@@ -307,7 +309,7 @@ impl Builder {
             counts_runs,
             profile: self.profile.clone(),
         }));
-        self.tops.push(None);
+        self.uses.push(SeriesUse::All);
         self.sums.push(sum.is_some() && !sum_above);
         let leaf = Node::Leaf(self.leaves.len() - 1);
         Ok(match sum {

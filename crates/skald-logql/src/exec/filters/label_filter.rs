@@ -158,7 +158,7 @@ impl Condition {
     }
 
     /// Calls `visit` with each name looked at.
-    pub(crate) fn each_name(&self, visit: &mut impl FnMut(&str)) {
+    pub(crate) fn each_name<'a>(&'a self, visit: &mut impl FnMut(&'a str)) {
         match self {
             Condition::And(a, b) | Condition::Or(a, b) => {
                 a.each_name(visit);
@@ -270,6 +270,8 @@ impl TextTest {
     fn matches(&self, value: &[u8]) -> bool {
         match self {
             TextTest::Anything => true,
+            // `memcmp` is very slow on the dangling address of an empty string.
+            TextTest::Equal(wanted) if wanted.is_empty() => value.is_empty(),
             TextTest::Equal(wanted) => wanted.as_bytes() == value,
             TextTest::Any(pieces) => pieces.iter().any(|piece| piece.matches(value)),
             TextTest::Regex(regex) => regex.is_match(value),

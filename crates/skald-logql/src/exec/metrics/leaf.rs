@@ -5,7 +5,7 @@ mod runs;
 mod series;
 
 pub use runs::RunCounts;
-pub(crate) use series::{CountedSeries, LeafResult, TopLimit};
+pub(crate) use series::{CountedSeries, LeafResult, SeriesUse, TopLimit};
 
 use super::counts::Counts;
 use super::samples::{SampleFold, Samples};

@@ -72,7 +72,22 @@ impl Windows {
     }
 
     /// The steps whose windows hold `timestamp`.
+    #[inline]
     pub(crate) fn span(&self, timestamp: i64) -> Span {
+        self.adjoining_span(timestamp).unwrap_or_else(|| self.any_span(timestamp))
+    }
+
+    /// The window of `timestamp`, if each window begins where the last one ends, as in most charts. It takes one division.
+    #[inline]
+    fn adjoining_span(&self, timestamp: i64) -> Option<Span> {
+        let Steps { start, step, count } = self.steps;
+        (self.range == step).then_some(())?;
+        let since = u64::try_from(timestamp.checked_add(self.offset)?.checked_sub(start)?.checked_add(step - 1)?).ok()?;
+        let (first, past) = ((since / step as u64) as usize, (since % step as u64) as i64);
+        (first < count).then_some(Span { first, end: first + 1, until: timestamp.saturating_add(step - 1 - past) })
+    }
+
+    fn any_span(&self, timestamp: i64) -> Span {
         let (start, step, count) = (i128::from(self.steps.start), i128::from(self.steps.step), self.steps.count as i128);
         let at = i128::from(timestamp) + i128::from(self.offset) - start;
         let range = i128::from(self.range);
@@ -209,9 +224,10 @@ mod tests {
 
         #[test]
         fn spans_agree_with_the_definition_and_hold_until_they_say(
-            start in -50i64..50, step in 1i64..20, count in 1usize..12, range in 0i64..60, offset in -30i64..30, at in -150i64..250,
+            start in -50i64..50, step in 1i64..20, count in 1usize..12, range in prop::option::of(0i64..60), offset in -30i64..30,
+            at in -150i64..250,
         ) {
-            let steps = Steps { start, step, count };
+            let (steps, range) = (Steps { start, step, count }, range.unwrap_or(step));
             let windows = Windows { steps, range, offset };
             let holds = |timestamp: i64| (0..count).filter(|i| {
                 let end = steps.time(*i).0 - offset;

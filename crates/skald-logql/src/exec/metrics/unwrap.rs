@@ -1,7 +1,7 @@
 use crate::ast::{Conversion, Unwrap};
 use crate::exec::batch::text;
-use crate::exec::filters::label_filter::{Condition, ConditionError};
-use crate::exec::row::RowLabels;
+use crate::exec::filters::label_filter::{Condition, ConditionError, is_plain_name};
+use crate::exec::row::{RowLabels, names_error};
 use crate::units;
 
 /// The error set when an unwrapped value cannot be converted.
@@ -38,6 +38,13 @@ impl Unwrapper {
             }
         };
         self.filters.iter().all(|filter| filter.eval(row)).then_some(value)
+    }
+
+    /// Whether every entry without an error counts, with the value that its stream or metadata has under the label's name.
+    pub(crate) fn takes_plain_label(&self) -> bool {
+        let mut only_errors = true;
+        self.filters.iter().for_each(|filter| filter.each_name(&mut |name| only_errors &= names_error(name)));
+        is_plain_name(&self.label) && only_errors && self.filters.iter().all(|filter| filter.eval(&mut RowLabels::default()))
     }
 
     pub(crate) fn label(&self) -> &str {

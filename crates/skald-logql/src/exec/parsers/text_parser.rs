@@ -71,6 +71,12 @@ impl PatternParser {
         Reduction::Captures { prefix: self.start.clone(), captures: self.captures.iter().map(capture).collect() }
     }
 
+    /// Whether no literal that ends a capture can begin in `text`.
+    #[inline]
+    pub(crate) fn cannot_end_within(&self, text: &[u8]) -> bool {
+        self.captures.iter().filter_map(|(_, end)| end.as_ref()?.needle().first()).all(|first| !text.contains(first))
+    }
+
     /// Extracts the text between literals as labels. If a literal is missing, the capture before it takes the rest of the line.
     pub(crate) fn extract(&self, line: &[u8], out: &mut Extractor<'_>) {
         let Some(mut rest) = line.strip_prefix(self.start.as_slice()).filter(|_| !line.is_empty()) else { return };

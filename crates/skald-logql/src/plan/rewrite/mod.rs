@@ -13,6 +13,7 @@
 //! - Branches of a line filter that match everything are removed.
 
 mod blocks_from_filters;
+mod count_at_leaf;
 mod counts_from_directory;
 mod filters_by_column;
 mod literals_from_filters;
@@ -28,6 +29,7 @@ mod top_at_leaf;
 use crate::exec::{Hints, LineMatcher, Pipeline, PipelineParts, PlannedStage, Reduction, RequiredColumns, StageRuns, Step};
 
 pub(super) use {
+    count_at_leaf::only_counts,
     counts_from_directory::counts_runs,
     series_by_column::finds_series_by_column,
     sum_at_leaf::{LeafGrouping, adds_up},
@@ -55,6 +57,8 @@ pub enum Rewrite {
     SumAtLeaf,
     /// For a top-k or bottom-k directly above a leaf, builds only the series that can be in the result.
     TopAtLeaf,
+    /// For an ungrouped `count` directly above a leaf, builds no labels.
+    CountAtLeaf,
     /// Takes row counts from object directories.
     CountsFromDirectory,
     /// Reads a log query incrementally, in query direction, and stops at the limit.
@@ -67,7 +71,7 @@ pub struct Rewrites(u16);
 
 impl Rewrite {
     /// Every rewrite, in the order in which they take effect.
-    pub const ALL: [Rewrite; 11] = [
+    pub const ALL: [Rewrite; 12] = [
         Rewrite::NeededColumns,
         Rewrite::ReducedLines,
         Rewrite::MatchersFromFilters,
@@ -77,6 +81,7 @@ impl Rewrite {
         Rewrite::SeriesByColumn,
         Rewrite::SumAtLeaf,
         Rewrite::TopAtLeaf,
+        Rewrite::CountAtLeaf,
         Rewrite::CountsFromDirectory,
         Rewrite::StopAtLimit,
     ];
@@ -93,6 +98,7 @@ impl Rewrite {
             Rewrite::SeriesByColumn => "series_by_column",
             Rewrite::SumAtLeaf => "sum_at_leaf",
             Rewrite::TopAtLeaf => "top_at_leaf",
+            Rewrite::CountAtLeaf => "count_at_leaf",
             Rewrite::CountsFromDirectory => "counts_from_directory",
             Rewrite::StopAtLimit => "stop_at_limit",
         }

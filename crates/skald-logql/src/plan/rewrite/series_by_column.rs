@@ -4,7 +4,7 @@ use crate::exec::{Pipeline, Unwrapper};
 
 /// Whether stream labels and metadata columns alone determine a row's series. Whether that is cheap is decided per batch.
 pub(in crate::plan) fn finds_series_by_column(on: bool, pipeline: &Pipeline, unwrap: Option<&Unwrapper>) -> bool {
-    on && unwrap.is_none() && pipeline.is_decided_by_column()
+    on && unwrap.is_none_or(Unwrapper::takes_plain_label) && pipeline.is_decided_by_column()
 }
 
 #[cfg(test)]

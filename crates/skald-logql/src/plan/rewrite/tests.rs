@@ -227,7 +227,8 @@ fn query() -> impl Strategy<Value = String> {
         .prop_map(|(op, log, label, range, grouping)| format!("{op}({log} | unwrap {label} | __error__=\"\"{range}){grouping}"));
     let top = (words(&["topk", "bottomk", "approx_topk"]), 1u32..4, prop_oneof![counted(), summed()])
         .prop_map(|(op, k, inner)| format!("{op}({k}, {inner})"));
-    prop_oneof![3 => log(), 2 => counted(), 4 => summed(), 2 => unwrapped, 1 => folded, 2 => top]
+    let distinct = prop_oneof![counted(), summed()].prop_map(|inner| format!("count({inner})"));
+    prop_oneof![3 => log(), 2 => counted(), 4 => summed(), 2 => unwrapped, 1 => folded, 2 => top, 1 => distinct]
 }
 
 pub(super) fn case() -> impl Strategy<Value = Case> {

@@ -33,7 +33,7 @@ const STAGES: &[&str] = &[
 const QUERIES: &[&str] = &[
     "LOG", "LOG", "sum(count_over_time(LOG [1m]))", "sum by (NAME) (count_over_time(LOG [1m]))", "sum by (NAME, NAME, __error__) (rate(LOG [30s]))", "sum by (NAME) (bytes_over_time(LOG [1m]))",
     "sum without (msg) (count_over_time(LOG | drop __error__ [3s]))", "max_over_time(LOG | unwrap NAME | __error__=\"\" [1m]) by (NAME)", "min_over_time(LOG | unwrap NAME [1m]) by (app)",
-    "quantile_over_time(0.5, LOG | unwrap duration(NAME) | __error__=\"\" [2m]) by (NAME)", "topk(3, sum by (NAME) (count_over_time(LOG | drop __error__ [1m])))",
+    "quantile_over_time(0.5, LOG | unwrap duration(NAME) | __error__=\"\" [2m]) by (NAME)", "sum by (NAME) (sum_over_time(LOG | unwrap NAME | NAME > 200 [45s]))", "topk(3, sum by (NAME) (count_over_time(LOG | drop __error__ [1m])))",
 ];
 const NAMES: &[&str] =
     &["a", "b", "n", "n", "n", "a_b", "n_n", "a_extracted", "n_extracted", "app", "app_extracted", "trace", "trace_extracted"];

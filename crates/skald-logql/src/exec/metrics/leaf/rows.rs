@@ -3,10 +3,10 @@
 use super::{LeafState, LeafValue, RangeLeaf};
 use crate::exec::format::Origin;
 use crate::exec::metrics::series_key::replace_value;
-use crate::exec::metrics::stencil::{Change, Stencils};
+use crate::exec::metrics::stencil::{Counted, Fit, OpenLabels, Stencils};
 use crate::exec::metrics::steps::{Span, SpanCursor};
 use crate::exec::row::names_error;
-use crate::exec::{Batch, EvalError, Selection, Stats};
+use crate::exec::{Batch, EvalError, Selection, Stats, Unwrapper};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -20,10 +20,7 @@ enum EntryOutcome {
     Dropped,
     /// It carries an error that fails the query.
     Failed,
-    Counted {
-        series: usize,
-        value: f64,
-    },
+    Counted(Counted),
 }
 
 /// How rows map to series when no stage has to run row by row.
@@ -50,10 +47,16 @@ impl LeafState {
         }
         self.scratch.row.begin(batch.labels);
         let keying = if leaf.by_column && first == leaf.pipeline.steps().len() { keying(&leaf, batch) } else { SeriesKeying::Row };
-        stats.matched = match keying {
-            SeriesKeying::One => self.count_one(batch, &selected)?,
-            SeriesKeying::Word { column, ids, words } => self.count_words(batch, &selected, batch.columns[column].name(), &ids, &words)?,
-            SeriesKeying::Row => self.count_rows(batch, &selected, first)?,
+        stats.matched = match (keying, &leaf.unwrap) {
+            (SeriesKeying::Row, _) => self.count_rows(batch, &selected, first)?,
+            (keying, Some(unwrap)) => {
+                let (folded, others) = self.fold_column(batch, &selected, unwrap, &keying)?;
+                folded + self.count_rows(batch, &others, first)?
+            }
+            (SeriesKeying::One, None) => self.count_one(batch, &selected)?,
+            (SeriesKeying::Word { column, ids, words }, None) => {
+                self.count_words(batch, &selected, batch.columns[column].name(), &ids, &words)?
+            }
         };
         Ok(stats)
     }
@@ -142,6 +145,45 @@ impl LeafState {
         Ok(batch.len() as u64)
     }
 
+    /// Adds the plain numbers of the unwrapped metadata column. Returns how many, and the rows that need the stages.
+    fn fold_column(
+        &mut self,
+        batch: &Batch<'_>,
+        selected: &Selection,
+        unwrap: &Unwrapper,
+        keying: &SeriesKeying<'_>,
+    ) -> Result<(u64, Selection), EvalError> {
+        let mut named = batch.columns.iter().filter(|column| **column.name() == *unwrap.label());
+        let (LeafValue::Folded(fold), Some(values), None, None) =
+            (self.leaf.value, named.next(), named.next(), batch.labels.get(unwrap.label()))
+        else {
+            return Ok((0, selected.clone()));
+        };
+        let windows = self.windows;
+        let (mut cursor, mut folded, mut others) = (SpanCursor::new(&windows), 0, Vec::new());
+        let mut by_word = vec![None; if let SeriesKeying::Word { words, .. } = keying { words.len() } else { 1 }];
+        for row in selected.iter(batch.len()) {
+            let (span, text) = (cursor.span(batch.timestamps[row]), values.value(batch.column_offset + row));
+            if span.is_empty() || text.is_empty() {
+                continue;
+            }
+            let Some(value) = unwrap.convert_short(text) else {
+                others.push(row as u32);
+                continue;
+            };
+            let series = match keying {
+                SeriesKeying::Word { column, ids, words } => {
+                    let word = ids[row] as usize;
+                    known(&mut by_word[word], || self.series_of_word(batch.columns[*column].name(), words[word]))?
+                }
+                _ => known(&mut by_word[0], || self.current_series())?,
+            };
+            self.nested += self.samples[series].add(fold, span, value, batch.timestamps[row]);
+            folded += 1;
+        }
+        Ok((folded, Selection::Rows(others)))
+    }
+
     /// The series of entries whose metadata `name` is `word`.
     fn series_of_word(&mut self, name: &str, word: &[u8]) -> Result<usize, EvalError> {
         self.scratch.row.begin_next();
@@ -164,7 +206,8 @@ impl LeafState {
         let is_by_line = columns.is_empty() && leaf.pipeline.ignores_timestamps() && self.scratch.profile.is_none();
         let shared = batch.reduced.filter(|_| is_by_line);
         let mut fates = vec![EntryOutcome::Unknown; shared.map_or(0, |reduced| reduced.distinct.ends.len())];
-        let mut stencils = shared.and_then(|_| Stencils::new(&leaf, batch.labels));
+        let open = shared.and_then(|_| OpenLabels::new(&leaf, batch.labels));
+        let mut stencils = open.as_ref().map(Stencils::new);
         let mut next = 0;
         while let Some(row) = next_row(selected, batch.len(), &mut next, shared.map(|reduced| (reduced.ids, &fates[..]))) {
             let span = cursor.span(batch.timestamps[row]);
@@ -175,28 +218,31 @@ impl LeafState {
             let fate = shared.map_or(own, |reduced| &mut fates[reduced.ids[row] as usize]);
             if matches!(fate, EntryOutcome::Unknown | EntryOutcome::Failed) {
                 let line = batch.line(row);
-                if let Some((series, change)) = stencils.as_ref().and_then(|stencils| stencils.find(line)) {
-                    *fate = match change {
-                        Change::Sample(value) => EntryOutcome::Counted { series, value },
-                        Change::Group { position, value } => {
-                            EntryOutcome::Counted { series: self.sibling(series, position, value)?, value: 0.0 }
+                if let Some(fit) = stencils.as_ref().and_then(|stencils| stencils.find(line)) {
+                    *fate = match fit {
+                        Fit::Dropped => EntryOutcome::Dropped,
+                        Fit::Counted(counted) => EntryOutcome::Counted(counted),
+                        Fit::Sibling { like, position, label } => {
+                            EntryOutcome::Counted(Counted { series: self.sibling(like.series, position, label)?, ..like })
                         }
                     };
                 } else {
                     self.scratch.row.begin_next();
                     self.scratch.row.add_row_metadata(batch, &columns, row);
                     *fate = self.fate(&leaf, first, Origin { line, timestamp: batch.timestamps[row] }, &mut stream_series)?;
-                    if let (Some(stencils), EntryOutcome::Counted { series, .. }) = (&mut stencils, *fate) {
-                        stencils.learn(line, series, &self.scratch.row);
-                    }
+                    match (&mut stencils, *fate) {
+                        (Some(stencils), EntryOutcome::Counted(counted)) => stencils.learn(line, Some(counted), &self.scratch.row),
+                        (Some(stencils), EntryOutcome::Dropped) => stencils.learn(line, None, &self.scratch.row),
+                        _ => None,
+                    };
                 }
             }
             matched += u64::from(!matches!(fate, EntryOutcome::Dropped));
             match (*fate, leaf.value) {
-                (EntryOutcome::Counted { series, value }, LeafValue::Folded(fold)) => {
+                (EntryOutcome::Counted(Counted { series, value }), LeafValue::Folded(fold)) => {
                     self.nested += self.samples[series].add(fold, span, value, batch.timestamps[row]);
                 }
-                (EntryOutcome::Counted { series, .. }, _) => self.add(series, span, 1, self.line_len(batch, row)),
+                (EntryOutcome::Counted(Counted { series, .. }), _) => self.add(series, span, 1, self.line_len(batch, row)),
                 (EntryOutcome::Unknown | EntryOutcome::Dropped | EntryOutcome::Failed, _) => {}
             }
         }
@@ -222,7 +268,7 @@ impl LeafState {
         }
         let series =
             if self.scratch.row.is_stream_only() { known(stream_series, || self.current_series())? } else { self.current_series()? };
-        Ok(EntryOutcome::Counted { series, value })
+        Ok(EntryOutcome::Counted(Counted { series, value }))
     }
 
     /// The series that differs from `series` only in the label at `position`.

@@ -10,7 +10,7 @@ use crate::exec::{Account, EvalError, LabelSet};
 
 /// What a leaf has counted.
 pub(crate) struct LeafResult {
-    /// Sorted by labels.
+    /// Sorted by labels, if they have them.
     pub(crate) series: Vec<CountedSeries>,
     pub(crate) rows: Counts,
     /// Line bytes, if needed.
@@ -28,12 +28,11 @@ pub(crate) struct CountedSeries {
 }
 
 impl LeafState {
-    /// With `top`, series that cannot affect the top or bottom `k` may be omitted.
-    ///
     /// # Errors
     /// [`EvalError::Pipeline`] when an entry carried an error.
-    pub(crate) fn into_series(mut self, top: Option<TopLimit>, account: &Account<'_>) -> Result<LeafResult, EvalError> {
-        let chosen = top.and_then(|top| self.contenders(top));
+    pub(crate) fn into_series(mut self, wanted: SeriesUse, account: &Account<'_>) -> Result<LeafResult, EvalError> {
+        let chosen = if let SeriesUse::Top(top) = wanted { self.contenders(top) } else { None };
+        let has_labels = !matches!(wanted, SeriesUse::Number);
         if let Some(failed) = self.failed {
             return Err(EvalError::Pipeline { error: failed.error, series: failed.series });
         }
@@ -42,7 +41,7 @@ impl LeafState {
         account.check(held)?;
         let mut series = Vec::with_capacity(count);
         let mut add = |number| {
-            let labels = self.leaf.key.labels(self.series.key(number));
+            let labels = if has_labels { self.leaf.key.labels(self.series.key(number)) } else { LabelSet::default() };
             let samples = self.samples.get_mut(number).map(std::mem::take).unwrap_or_default();
             held += labels.heap_bytes();
             series.push(CountedSeries { labels, number, samples });
@@ -62,6 +61,16 @@ impl LeafState {
         let key = |number| SortKey::of(self.series.key(number));
         contenders(smallest, k, sums.len(), |number| self.leaf.result(sums[number]), key, |a, b| self.leaf.key.compare(a, b))
     }
+}
+
+/// What the operator above a leaf needs of its series.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum SeriesUse {
+    All,
+    /// Series that cannot affect the result may be omitted.
+    Top(TopLimit),
+    /// Only how many have a value, so they need no labels.
+    Number,
 }
 
 /// Maximum number of series returned by `approx_topk`.
