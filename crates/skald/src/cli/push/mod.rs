@@ -5,6 +5,7 @@ pub(super) mod line_time;
 mod rotation;
 mod sender;
 pub(super) mod stamp;
+mod ties;
 
 pub(super) use sender::is_too_old;
 

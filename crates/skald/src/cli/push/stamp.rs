@@ -1,10 +1,9 @@
 use super::line_time::{self, Context, DateOrder, Form, Unread};
+use super::ties::TieBreaker;
 use crate::cli::json_object::Members;
 use jiff::tz::TimeZone;
-use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use skald_model::Timestamp;
-use std::collections::VecDeque;
 use std::time::Duration;
 
 /// How many distinct times are remembered by default: the seconds of ten days.
@@ -45,13 +44,7 @@ pub struct Stamper {
     last_now: Timestamp,
     /// The timestamp inherited by lines without one; `None` until the file has had one.
     base: Option<Timestamp>,
-    /// For each parsed timestamp, the next one to assign.
-    next: FxHashMap<Timestamp, Timestamp>,
-    /// The times in `next`, oldest first.
-    order: VecDeque<Timestamp>,
-    times_max: usize,
-    /// How many times were dropped from `next`, and the latest of them.
-    forgotten: (usize, Timestamp),
+    ties: TieBreaker,
     timeless: u64,
 }
 
@@ -66,17 +59,14 @@ impl Stamper {
             surveyed: 0,
             last_now: Timestamp::MIN,
             base: None,
-            next: FxHashMap::default(),
-            order: VecDeque::new(),
-            times_max: TIMES_MAX,
-            forgotten: (0, Timestamp::MIN),
+            ties: TieBreaker::new(TIMES_MAX),
             timeless: 0,
         }
     }
 
     /// Remembers so many distinct times.
     pub fn remembering(self, times_max: usize) -> Self {
-        Stamper { times_max, ..self }
+        Stamper { ties: TieBreaker::new(times_max), ..self }
     }
 
     /// Learns what `head`, the beginning of a file, shows.
@@ -121,7 +111,7 @@ impl Stamper {
             Some(None) => Origin::Inherited,
         };
         if let Some(base) = self.base {
-            return (self.after(base), origin);
+            return (self.ties.distinct(base), origin);
         }
         self.timeless += u64::from(self.parse);
         self.last_now = now.max(self.last_now.plus(Duration::from_nanos(1)));
@@ -152,27 +142,7 @@ impl Stamper {
 
     fn own(&mut self, at: Timestamp) -> Timestamp {
         self.base = Some(at);
-        self.after(at)
-    }
-
-    fn after(&mut self, base: Timestamp) -> Timestamp {
-        if let Some(next) = self.next.get_mut(&base) {
-            let at = *next;
-            *next = at.plus(Duration::from_nanos(1));
-            return at;
-        }
-        if self.order.len() == self.times_max
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.next.remove(&oldest);
-            self.forgotten = (self.forgotten.0 + 1, self.forgotten.1.max(oldest));
-        }
-        // A time that may have been forgotten begins a microsecond later for each turn of the memory, so that equal lines stay apart.
-        let turns = if base <= self.forgotten.1 { self.forgotten.0.div_ceil(self.times_max) } else { 0 };
-        let at = base.plus(Duration::from_micros(turns as u64));
-        self.order.push_back(base);
-        self.next.insert(base, at.plus(Duration::from_nanos(1)));
-        at
+        self.ties.distinct(at)
     }
 }
 
@@ -263,23 +233,5 @@ mod tests {
     fn a_second_file_of_the_same_hours_gets_times_of_its_own() {
         let file: String = (0..5000).map(|second| format!("{} ok\n", 1_700_000_000 + second)).collect();
         assert_eq!(stamps(true, &file.repeat(2), 0).into_iter().collect::<std::collections::HashSet<_>>().len(), 10_000);
-    }
-
-    #[test]
-    fn equal_lines_stay_apart_when_their_time_is_forgotten() {
-        let mut stamper = Stamper::new(true, TimeZone::UTC, None).remembering(10);
-        let seconds = (0..5).flat_map(|_| 0..11).flat_map(|second| [second; 3]);
-        let stamps: Vec<(i64, i64)> = seconds.map(|second| (second, stamper.after(Timestamp::from_secs(second)).0)).collect();
-        assert_eq!(stamps.iter().collect::<std::collections::HashSet<_>>().len(), stamps.len());
-        assert!(stamps.iter().all(|(second, at)| (0..10_000).contains(&(at - second * 1_000_000_000))));
-    }
-
-    #[test]
-    fn memory_is_bounded() {
-        let mut stamper = Stamper::new(true, TimeZone::UTC, None);
-        for second in 0..TIMES_MAX as i64 + 10 {
-            stamper.after(Timestamp(second * 1_000_000_000));
-        }
-        assert_eq!((stamper.next.len(), stamper.order.len()), (TIMES_MAX, TIMES_MAX));
     }
 }

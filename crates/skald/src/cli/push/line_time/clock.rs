@@ -1,6 +1,6 @@
 //! Times of day.
 
-use super::text::Text;
+use super::text::{Initials, Text};
 use super::{Context, OptionalPart};
 use jiff::civil::Time;
 
@@ -9,6 +9,7 @@ const AFTER_NOON: [&str; 8] = ["pm", "p.m.", "p.m", "p. m.", "nachm.", "下午",
 /// Greek, Arabic and Vietnamese. These count only as they are written here, and as whole words.
 const BEFORE_NOON_EXACT: [&str; 5] = ["π.μ.", "πμ", "ΠΜ", "ص", "SA"];
 const AFTER_NOON_EXACT: [&str; 5] = ["μ.μ.", "μμ", "ΜΜ", "م", "CH"];
+static HALF_DAYS: Initials = Initials::of(&[&BEFORE_NOON, &AFTER_NOON, &BEFORE_NOON_EXACT, &AFTER_NOON_EXACT]);
 
 /// `15:04`, `15:04:05`, with a fraction after `.` or `,` or milliseconds after `:`, and with `AM` or `PM`.
 pub(super) fn with_colons<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(Time, Text<'a>)> {
@@ -40,13 +41,16 @@ pub(super) fn compact<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(Time
 /// The hour of the day, by the suffix that follows. `None` if the two contradict each other.
 fn in_half_day<'a>(hour: i32, text: Text<'a>, context: &Context<'_>) -> Option<(i32, Text<'a>)> {
     let suffix = text.after_gap();
+    if !HALF_DAYS.may_begin(suffix.0) {
+        return Some((hour, text));
+    }
     let is_attached = suffix.0.len() == text.0.len();
     let after = |words: &[&str], exact: &[&str]| {
         let rests = words.iter().filter_map(|word| suffix.skip_caseless(word));
         let mut rests = rests.chain(suffix.skip_any(exact).filter(|rest| !rest.0.starts_with(char::is_alphabetic)));
         // `PM-05:00` has a zone, and `_PM_` is a part of a name like that of a file.
         let ends = |rest: &Text<'_>| rest.skip("-").is_some_and(|zone| zone.digits_len() > 1) || (text.0.starts_with('_') && rest.is_end());
-        rests.find(|rest| rest.is_word_end() || ends(rest)).filter(|_| context.takes(OptionalPart::HalfDay) || is_attached)
+        rests.find(|rest| rest.is_word_end() || ends(rest)).filter(|_| context.takes(OptionalPart::HalfDay, is_attached))
     };
     match (after(&BEFORE_NOON, &BEFORE_NOON_EXACT), after(&AFTER_NOON, &AFTER_NOON_EXACT)) {
         (Some(rest), _) => (hour <= 12).then_some((hour % 12, rest)),

@@ -39,7 +39,7 @@ pub(super) fn instant<'a>(text: Text<'a>, context: &Context<'_>) -> Option<Resul
     if let WrittenDate::Plain(year @ None, ..) = &mut written {
         // `Sun Dec 4 04:47:44 CET 2005`. In klog and Android a process id stands there.
         let found = rest.after_spaces().number(4, 4).filter(|(year, rest)| (1970..2100).contains(year) && rest.is_word_end());
-        match found.filter(|_| text.name(&MONTHS).is_some() && (context.takes(OptionalPart::Year) || weekday.is_some())) {
+        match found.filter(|_| text.name(&MONTHS).is_some() && context.takes(OptionalPart::Year, weekday.is_some())) {
             Some((found, after)) if matches!(zone, zone::Zone::Unsaid) => (*year, (zone, rest)) = (Some(found), zone::read(after, context)),
             Some((found, after)) => (*year, rest) = (Some(found), after),
             // The year is further on, behind something unknown.
@@ -90,7 +90,7 @@ fn numeric(text: Text<'_>) -> Option<(WrittenDate<'_>, Text<'_>)> {
         return Some((of_digits(all)?, rest));
     }
     let (first, rest) = text.number(1, 4)?;
-    let between = ["-", "/", "."].into_iter().find(|between| rest.0.starts_with(between))?;
+    let between = ["-", "/", "."].into_iter().find(|between| rest.skip(between).is_some())?;
     let (second, rest) = rest.skip(between)?.number(1, 2)?;
     let Some(last) = rest.skip(between) else {
         let is_android = between == "-" && text.0.len() - rest.0.len() == 5 && rest.0.as_bytes().get(9) == Some(&b'.');

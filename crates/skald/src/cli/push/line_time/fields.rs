@@ -1,6 +1,6 @@
 //! The time field of a line of JSON or logfmt.
 
-use super::text::Text;
+use super::text::{Initials, Text};
 use super::{Context, LineTime, Unread, instant};
 use crate::cli::json_object::{Members, text_of};
 use serde_json::value::RawValue;
@@ -28,6 +28,7 @@ const NAMES: [&str; 18] = [
     "eventTime",
     "start_time",
 ];
+static INITIALS: Initials = Initials::of(&[&NAMES]);
 
 pub(super) fn time(line: &str, context: &Context<'_>) -> LineTime {
     if line.starts_with('{') { of_object(&Members::of(line).ok()?, context) } else { best(of_logfmt(line), context) }
@@ -64,13 +65,17 @@ fn best(mut fields: Vec<(usize, Cow<'_, str>)>, context: &Context<'_>) -> LineTi
 }
 
 fn rank(name: &str) -> Option<usize> {
-    NAMES.iter().position(|known| known.eq_ignore_ascii_case(name))
+    INITIALS.may_begin(name).then(|| NAMES.iter().position(|known| known.eq_ignore_ascii_case(name)))?
 }
 
 /// A value that is a time and nothing else: what is left over may be its zone.
 fn whole(value: &str, context: &Context<'_>) -> Result<Timestamp, Unread> {
     // Go writes some floats as 1.7688168e+09.
-    let float = value.contains(['e', 'E']).then(|| value.parse::<f64>().ok()).flatten().filter(|number| *number < 1e19);
+    let float = memchr::memchr2(b'e', b'E', value.as_bytes())
+        .is_some()
+        .then(|| value.parse::<f64>().ok())
+        .flatten()
+        .filter(|number| *number < 1e19);
     let plain = float.map(|number| number.to_string());
     let (at, rest) = instant(Text(plain.as_deref().unwrap_or(value)), context).ok_or(Unread::Form)??;
     // Go's `time.Time` prints its monotonic reading last.
@@ -87,7 +92,7 @@ fn unwrapped(value: &RawValue) -> Cow<'_, str> {
 fn of_logfmt(line: &str) -> Vec<(usize, Cow<'_, str>)> {
     let (mut text, mut ranked) = (Text(line), Vec::new());
     loop {
-        let (name, rest) = text.run(|c| c > ' ' && c != '=' && c != '"');
+        let (name, rest) = text.until(|byte| byte <= b' ' || byte == b'=' || byte == b'"');
         let Some(rest) = rest.skip("=").filter(|_| !name.is_empty()) else { return ranked };
         let (value, rest) = rest.skip("\"").map_or_else(|| unquoted(rest), quoted);
         ranked.extend(rank(name).map(|rank| (rank, value.into())));
@@ -97,19 +102,18 @@ fn of_logfmt(line: &str) -> Vec<(usize, Cow<'_, str>)> {
 
 /// Up to the next pair, since some programs do not quote `2006-01-02 15:04:05 +0100`.
 fn unquoted(text: Text<'_>) -> (&str, Text<'_>) {
-    let (first, rest) = text.run(|c| c != ' ');
-    let next_pair = rest.0.find('=').and_then(|at| rest.0[..at].rfind(' '));
-    let (value, rest) = text.0.split_at(first.len() + next_pair.unwrap_or(rest.0.len()));
+    let (bytes, mut searched) = (text.0.as_bytes(), 0);
+    let next_pair = memchr::memchr_iter(b'=', bytes).find_map(|sign| {
+        let start = std::mem::replace(&mut searched, sign);
+        Some(start + memchr::memrchr(b' ', &bytes[start..sign])?)
+    });
+    let (value, rest) = text.0.split_at(next_pair.unwrap_or(bytes.len()));
     (value, Text(rest))
 }
 
 /// Up to the closing quote.
 fn quoted(text: Text<'_>) -> (&str, Text<'_>) {
-    let mut is_escaped = false;
-    let end = text.0.bytes().position(|byte| {
-        let is_end = byte == b'"' && !is_escaped;
-        is_escaped = byte == b'\\' && !is_escaped;
-        is_end
-    });
+    let is_escaped = |at: usize| text.0[..at].bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
+    let end = memchr::memchr_iter(b'"', text.0.as_bytes()).find(|at| !is_escaped(*at));
     end.map_or((text.0, Text("")), |end| (&text.0[..end], Text(&text.0[end + 1..])))
 }

@@ -25,14 +25,24 @@ const PARTS: [OptionalPart; 4] = [OptionalPart::HalfDay, OptionalPart::Zone, Opt
 #[derive(Debug, Default)]
 pub struct PartChoice {
     taken: [bool; 4],
-    met: [Cell<bool>; 4],
+    met: [Cell<Presence>; 4],
+}
+
+/// Whether a line has a part.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Presence {
+    #[default]
+    Absent,
+    /// Every reading takes it.
+    Certain,
+    Possible,
 }
 
 impl PartChoice {
     /// Notes that the line seems to have `part`.
-    pub(super) fn takes(&self, part: OptionalPart) -> bool {
-        self.met[part as usize].set(true);
-        self.taken[part as usize]
+    pub(super) fn takes(&self, part: OptionalPart, is_certain: bool) -> bool {
+        self.met[part as usize].update(|met| met.max(if is_certain { Presence::Certain } else { Presence::Possible }));
+        self.taken[part as usize] || is_certain
     }
 }
 
@@ -73,19 +83,22 @@ impl Form {
         let with = found.as_ref()?.as_ref().ok().copied();
         self.lines += 1;
         for (part, evidence) in PARTS.into_iter().zip(&mut self.evidence) {
-            let is_met = met[part as usize];
-            evidence.lines += u64::from(is_met);
+            evidence.lines += u64::from(met[part as usize] != Presence::Absent);
             let Some(with) = with else { continue };
             evidence.with.add(with);
-            let without = match is_met {
-                false => Some(with),
+            let without = match met[part as usize] {
+                Presence::Absent | Presence::Certain => Some(with),
                 // Without its field, the line has no time.
-                true if part == OptionalPart::Field => None,
-                true => read(line, context, PARTS.map(|other| other != part)).0.and_then(Result::ok),
+                Presence::Possible if part == OptionalPart::Field => None,
+                Presence::Possible => read(line, context, PARTS.map(|other| other != part)).0.and_then(Result::ok),
             };
             without.into_iter().for_each(|without| evidence.without.add(without));
         }
-        if PARTS.into_iter().all(|part| !met[part as usize] || self.has(part)) { found } else { self.time(line, context) }
+        if PARTS.into_iter().all(|part| met[part as usize] != Presence::Possible || self.has(part)) {
+            found
+        } else {
+            self.time(line, context)
+        }
     }
 
     /// The time of a line of this log.
@@ -117,7 +130,7 @@ impl Order {
 }
 
 /// The line's time with the parts that are `taken`, and the parts that were met.
-fn read(line: &str, context: &Context<'_>, taken: [bool; 4]) -> (LineTime, [bool; 4]) {
+fn read(line: &str, context: &Context<'_>, taken: [bool; 4]) -> (LineTime, [Presence; 4]) {
     let reading = PartChoice { taken, ..PartChoice::default() };
     let found = time(line, &Context { reading: Some(&reading), ..*context });
     (found, reading.met.map(Cell::into_inner))

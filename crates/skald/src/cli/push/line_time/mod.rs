@@ -43,9 +43,9 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Whether `part`, which the line seems to have, belongs to its time.
-    fn takes(&self, part: OptionalPart) -> bool {
-        self.reading.is_none_or(|reading| reading.takes(part))
+    /// Whether `part`, which the line seems to have, belongs to its time. It `is_certain` if no message begins that way.
+    fn takes(&self, part: OptionalPart, is_certain: bool) -> bool {
+        self.reading.is_none_or(|reading| reading.takes(part, is_certain))
     }
 }
 
@@ -72,7 +72,7 @@ fn time(line: &str, context: &Context<'_>) -> LineTime {
     // Quotes or brackets show where these times end.
     let enclosed = &Context { reading: None, ..*context };
     if let Some(found) = fields::time(line, enclosed) {
-        return context.takes(OptionalPart::Field).then_some(found);
+        return context.takes(OptionalPart::Field, false).then_some(found);
     }
     of_access_log(line, enclosed).or_else(|| has_time_of_day(line).then_some(Err(Unread::Form)))
 }
@@ -107,8 +107,8 @@ fn before_syslog_host(line: &str) -> Option<&str> {
 /// `client - user [19/Jan/2026:10:00:00 +0000]`, also with other fields in front or another form of time.
 fn of_access_log(line: &str, context: &Context<'_>) -> LineTime {
     let head = &line.as_bytes()[..line.len().min(ACCESS_HEAD_LEN)];
-    let mut brackets = memchr::memmem::find_iter(head, " [").filter(|_| !line.starts_with(char::is_whitespace));
-    brackets.find_map(|at| {
+    let spaces = memchr::memchr_iter(b'[', head).filter_map(|bracket| bracket.checked_sub(1));
+    spaces.filter(|at| head[*at] == b' ' && !line.starts_with(char::is_whitespace)).find_map(|at| {
         let text = Text(&line[at + 2..]);
         let is_common = text.0.as_bytes().get(11) == Some(&b':') && text.0.as_bytes()[2] == b'/';
         let found = (is_common || line[..at].contains(" - ")).then(|| instant(text, context))??;
@@ -118,7 +118,7 @@ fn of_access_log(line: &str, context: &Context<'_>) -> LineTime {
 
 /// The time at the start of `text`, and what follows it.
 fn instant<'a>(text: Text<'a>, context: &Context<'_>) -> Option<Result<(Timestamp, Text<'a>), Unread>> {
-    let found = date::instant(text, context).or_else(|| epoch(text).map(Ok))?;
+    let found = epoch(text).map(Ok).or_else(|| date::instant(text, context))?;
     found.map(|(at, rest)| (at.0 > 0).then_some((at, rest))).transpose()
 }
 

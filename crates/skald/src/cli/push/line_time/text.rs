@@ -8,27 +8,28 @@ impl<'a> Text<'a> {
     }
 
     /// A whole number of `min` to `max` digits, at most 9.
+    #[inline]
     pub(super) fn number(self, min: usize, max: usize) -> Option<(i32, Self)> {
-        Some(self.digits_len()).filter(|len| (min..=max).contains(len)).and_then(|len| self.digits(len))
+        let digits = self.0.bytes().take(max + 1).take_while(u8::is_ascii_digit);
+        let (len, value) = digits.fold((0, 0), |(len, value), digit| (len + 1, value * 10 + i64::from(digit - b'0')));
+        (min..=max).contains(&len).then(|| (value as i32, Text(&self.0[len..])))
     }
 
-    /// The next `len` digits, at most 9. More may follow.
-    pub(super) fn digits(self, len: usize) -> Option<(i32, Self)> {
-        let digits = self.0.as_bytes().get(..len)?;
-        let value = digits.iter().try_fold(0, |value, b| b.is_ascii_digit().then(|| value * 10 + i32::from(b - b'0')))?;
-        Some((value, Text(&self.0[len..])))
-    }
-
+    #[inline]
     pub(super) fn skip(self, start: &str) -> Option<Self> {
-        self.0.strip_prefix(start).map(Text)
+        // For a byte or two, this is faster than the call of `memcmp` that `strip_prefix` makes.
+        let is_there = self.0.len() >= start.len() && self.0.bytes().zip(start.bytes()).all(|(own, wanted)| own == wanted);
+        is_there.then(|| Text(&self.0[start.len()..]))
     }
 
     /// Skips the first of `starts` that is there.
+    #[inline]
     pub(super) fn skip_any(self, starts: &[&str]) -> Option<Self> {
         starts.iter().find_map(|start| self.skip(start))
     }
 
     /// Skips `start` in either case.
+    #[inline]
     pub(super) fn skip_caseless(self, start: &str) -> Option<Self> {
         self.0.split_at_checked(start.len()).filter(|(head, _)| head.eq_ignore_ascii_case(start)).map(|(_, rest)| Text(rest))
     }
@@ -49,10 +50,16 @@ impl<'a> Text<'a> {
         (run, Text(rest))
     }
 
+    /// The text before the first byte for which `is_end` holds. It must hold for all bytes beyond ASCII, or for none.
+    pub(super) fn until(self, is_end: impl Fn(u8) -> bool) -> (&'a str, Self) {
+        let (run, rest) = self.0.split_at(self.0.bytes().position(is_end).unwrap_or(self.0.len()));
+        (run, Text(rest))
+    }
+
     /// One of `names`, or three or more of its first letters, and its place from 1.
     pub(super) fn name(self, names: &[&str]) -> Option<(i32, Self)> {
-        let (word, rest) = self.run(|c| c.is_ascii_alphabetic());
-        let at = names.iter().position(|name| word.len() >= 3 && Text(name).skip_caseless(word).is_some())?;
+        let (word, rest) = Some(self.until(|byte| !byte.is_ascii_alphabetic())).filter(|(word, _)| word.len() >= 3)?;
+        let at = names.iter().position(|name| Text(name).skip_caseless(word).is_some())?;
         Some((at as i32 + 1, rest))
     }
 
@@ -72,5 +79,28 @@ impl<'a> Text<'a> {
     /// Whether a word ends here, and is not the start of a name such as `pm-server`, `am.example` or `utc=1`.
     pub(super) fn is_word_end(self) -> bool {
         !self.0.starts_with(['=', '_']) && self.skip_any(&["-", ".", "/"]).unwrap_or(self).is_end()
+    }
+}
+
+/// The first bytes of some words, in either case. Most text is told from all of the words by one look at it.
+pub(super) struct Initials([bool; 256]);
+
+impl Initials {
+    pub(super) const fn of(mut lists: &[&[&str]]) -> Self {
+        let mut initials = [false; 256];
+        while let [list, other_lists @ ..] = lists {
+            let mut words = *list;
+            while let [word, other_words @ ..] = words {
+                initials[word.as_bytes()[0].to_ascii_lowercase() as usize] = true;
+                initials[word.as_bytes()[0].to_ascii_uppercase() as usize] = true;
+                words = other_words;
+            }
+            lists = other_lists;
+        }
+        Initials(initials)
+    }
+
+    pub(super) fn may_begin(&self, text: &str) -> bool {
+        text.bytes().next().is_some_and(|first| self.0[usize::from(first)])
     }
 }

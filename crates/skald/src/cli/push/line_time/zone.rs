@@ -89,7 +89,7 @@ pub(super) fn read<'a>(text: Text<'a>, context: &Context<'_>) -> (Zone<'a>, Text
     } else {
         return (if text.is_end() { Zone::Unsaid } else { Zone::Doubtful }, text);
     };
-    if context.takes(OptionalPart::Zone) || is_certain { (zone, rest) } else { (Zone::Unsaid, text) }
+    if context.takes(OptionalPart::Zone, is_certain) { (zone, rest) } else { (Zone::Unsaid, text) }
 }
 
 fn in_brackets_or_not(text: Text<'_>) -> Option<(Zone<'_>, Text<'_>)> {
