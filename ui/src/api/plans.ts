@@ -11,6 +11,7 @@ export interface Stage {
 
 /** An operator that reads data. */
 export interface Reader {
+  operator: string;
   selector: string;
   /** Unix nanoseconds. */
   range: { start: string; end: string };

@@ -121,6 +121,13 @@ test("Explain is a funnel from the stored lines to those that match", async ({ p
   await expect(page.getByText("stop at limit")).toBeVisible();
 });
 
+test("Explain shows the reading of neighbours as a funnel of its own", async ({ page, sample }) => {
+  const logql = '{service_name=~".+"} | context before 1';
+  await page.goto(sample.page("explore", { logql, tab: "explain", explain: "page" }));
+  await expect(page.getByRole("heading", { name: "Reading the neighbours" })).toBeVisible();
+  await expect(page.getByRole("table", { name: "Funnel" })).toHaveCount(2);
+});
+
 test("Explain gives no share for a step that has more lines than are stored", async ({ page, sample }) => {
   await page.goto(sample.page("explore", { q: "status>=500", tab: "explain" }));
   const steps = tableRows(page, "Funnel");

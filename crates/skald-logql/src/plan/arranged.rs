@@ -64,8 +64,12 @@ impl ArrangedPlan {
     /// # Errors
     /// See [`PlanError`].
     pub fn neighbours(&self, surroundings: &Surroundings, range: TimeRange) -> Result<LogPlan, PlanError> {
-        let mut matchers = self.matches.selector().matchers().to_vec();
-        matchers.extend(common_matchers(&surroundings.streams().collect::<Vec<_>>()));
+        self.whole_entries(common_matchers(&surroundings.streams().collect::<Vec<_>>()), range)
+    }
+
+    /// Reads the query's streams that pass `narrowing`, without its stages.
+    pub(super) fn whole_entries(&self, narrowing: Vec<Matcher>, range: TimeRange) -> Result<LogPlan, PlanError> {
+        let matchers = self.matches.selector().matchers().iter().cloned().chain(narrowing).collect();
         let params = Params { start: range.start, end: range.end, limit: usize::MAX, profile: None, ..self.params.clone() };
         LogPlan::new(&LogExpr { matchers, stages: Vec::new() }, &params)
     }

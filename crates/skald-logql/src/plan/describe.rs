@@ -2,7 +2,7 @@
 
 use super::metric::Node;
 use super::rewrite::{Rewrite, Rewrites};
-use super::{Direction, LogPlan, MetricPlan, Plan};
+use super::{ArrangedPlan, Direction, LogPlan, MetricPlan, Plan};
 use crate::ast::{Arranging, Expr, MetricExpr, RangeAggregation};
 use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse};
 use crate::units::format_fixed;
@@ -36,7 +36,7 @@ impl Plan {
     pub fn describe(&self, expr: &Expr) -> Operator {
         match (self, expr) {
             (Plan::Log(plan), _) => plan.describe(&[]),
-            (Plan::Arranged(plan), _) => plan.matches().describe(&plan.stages),
+            (Plan::Arranged(plan), _) => plan.describe(),
             (Plan::Metric(plan), Expr::Metric(expr)) => {
                 let mut ranges = Vec::new();
                 add_ranges(expr, &mut ranges);
@@ -112,6 +112,18 @@ impl LogPlan {
         let (context, others): (Vec<_>, Vec<_>) = arrangement.iter().partition(|stage| matches!(stage, Arranging::Context(_)));
         let limit = Operator::new("limit", vec![others.into_iter().fold(read, above)]);
         context.into_iter().fold(limit.text("entries", self.limit().to_string()).text("order", order), above)
+    }
+}
+
+impl ArrangedPlan {
+    /// The search for neighbours is a second leaf. It is shown before the matches narrow it.
+    fn describe(&self) -> Operator {
+        let mut root = self.matches().describe(&self.stages);
+        if let Some(Ok(plan)) = self.context().map(|_| self.whole_entries(Vec::new(), self.matches().range())) {
+            let read = Operator::new("neighbours", Vec::new());
+            root.inputs.push(read.reads(1, plan.selector(), plan.range(), plan.pipeline(), Rewrites::NONE));
+        }
+        root
     }
 }
 

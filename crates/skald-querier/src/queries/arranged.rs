@@ -36,11 +36,12 @@ impl Querier {
         let entries = match plan.context() {
             None => matches.into_entries(),
             Some(context) => {
-                let mut search = ContextSearch::new(matches, context);
+                let (mut search, mut of_neighbours) = (ContextSearch::new(matches, context), QueryStats::default());
+                profiler.iter().for_each(|profiler| profiler.begin_leaf());
                 while let Some((surroundings, range)) = search.round() {
                     let (found, of_round, round_stats) = self.read_neighbours(caller, plan.clone(), surroundings, range).await?;
                     warnings.extend(of_round);
-                    stats.add(&round_stats);
+                    of_neighbours.add(&round_stats);
                     let steps = found.heap_bytes() / BYTES_PER_STEP;
                     let add = move || {
                         search.add(found);
@@ -48,6 +49,8 @@ impl Querier {
                     };
                     search = work.steps(steps, add).await?;
                 }
+                profiler.iter().for_each(|profiler| profiler.end_leaf(&of_neighbours, &QueryStats::default(), None));
+                stats.add(&of_neighbours);
                 work.on_pool(move || Ok(search.finish())).await?
             }
         };

@@ -35,7 +35,10 @@ impl Querier {
     ) -> Result<T, QueryError> {
         let started = self.monotonic();
         if caller.tags().is_histogram() {
-            request.text = skald_logql::without_arrangement(&request.text);
+            let counted = skald_logql::without_arrangement(&request.text);
+            if counted != request.text && matches!(skald_logql::parse(&counted), Ok(Expr::Metric(_))) {
+                request.text = counted;
+            }
         }
         let params = self.admit(caller, &mut request)?;
         // Keep only the text while the query is queued.

@@ -48,7 +48,7 @@ fn render(plan: &Value) -> String {
 }
 
 fn operator(out: &mut String, node: &Value, level: usize) {
-    let said = ["parameter", "entries", "order", "groups", "pairs", "labels", "value", "selector", "window", "offset"];
+    let said = ["stage", "parameter", "entries", "order", "groups", "pairs", "labels", "value", "selector", "window", "offset"];
     let texts = said
         .iter()
         .filter_map(|name| node[*name].as_str().map(|text| if *name == "entries" { format!("{text} entries") } else { text.to_owned() }));

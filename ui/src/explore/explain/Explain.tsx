@@ -50,6 +50,7 @@ export function Explain({ search }: { search: Search }) {
             {readers.length === 0 && <Empty title="This query reads no lines" />}
             {readers.map((reader, index) => (
               <div class="explained stack">
+                {reader.operator === "neighbours" && <h2>Reading the neighbours</h2>}
                 <Funnel reader={reader} stored={stored[index] ?? 0} />
                 <Costs reader={reader} />
               </div>

@@ -52,7 +52,7 @@ export function Funnel({ reader, stored }: { reader: Reader; stored: number }) {
   return <Table label="Funnel" columns={columns} rows={steps} rowKey={(step) => String(steps.indexOf(step))} />;
 }
 
-function stepsOf({ selector, stages, measured }: Reader, stored: number): Step[] {
+function stepsOf({ operator, selector, stages, measured }: Reader, stored: number): Step[] {
   const { blocks, lines, times, streams } = measured;
   const reading = ["index", "overlap", "directory", "fetch", "decode"].reduce(
     (sum, step) => sum + (times[step] ?? 0),
@@ -66,6 +66,11 @@ function stepsOf({ selector, stages, measured }: Reader, stored: number): Step[]
     title: "Counted unread",
     note: "from the objects' directories",
     lines: lines.counted_without_reading,
+  };
+  const matched = {
+    title: "Matched",
+    note: lines.repeated > 0 ? `without ${plural(lines.repeated, "repeat")}` : "",
+    lines: lines.passed,
   };
   return [
     { title: "Stored", note: `in ${plural(streams, "stream")} of ${selector}`, lines: stored },
@@ -83,10 +88,6 @@ function stepsOf({ selector, stages, measured }: Reader, stored: number): Step[]
       lines: rows_out,
       milliseconds,
     })),
-    {
-      title: "Matched",
-      note: lines.repeated > 0 ? `without ${plural(lines.repeated, "repeat")}` : "",
-      lines: lines.passed,
-    },
+    ...(operator === "neighbours" ? [] : [matched]),
   ];
 }

@@ -187,6 +187,11 @@ fn context_reads_only_the_blocks_beside_its_matches_even_across_days() {
         (read("{app=~`.+`} |= `:21000,`"), read("{app=~`.+`} |= `:21000,` | context before 2 after 1"));
     assert_eq!(found, BTreeSet::from([11_998, 11_999, 21_000, 21_001]));
     assert!(with_context - alone < 400, "{with_context} lines with context, {alone} without");
+    let explained =
+        get(&world, &url(RANGE, "{app=~`.+`} |= `:21000,` | context before 2 after 1", "direction=forward&explain=true")).json();
+    let inputs = &explained["data"]["plan"]["root"]["inputs"];
+    let lines_read = [&inputs[0]["inputs"][0], &inputs[1]].map(|leaf| leaf["measured"]["lines"]["read"].as_u64());
+    assert_eq!((&inputs[1]["operator"], lines_read), (&json!("neighbours"), [Some(alone), Some(with_context - alone)]));
 }
 
 #[test]
@@ -206,6 +211,8 @@ fn what_cannot_arrange_lines_refuses_and_what_describes_them_ignores_the_stages(
     }
     let counted = ask(&world, &url(RANGE, &histogram, "step=1d"), ("x-query-tags", "Source=logvolhist")).json();
     assert_eq!(counted["data"]["result"][0]["values"][1], json!([START + 86_400, "1000"]));
+    let tagged = ask(&world, &url(RANGE, query, ""), ("x-query-tags", "Source=logvolhist")).json();
+    assert_eq!(tagged["data"]["stats"]["summary"]["totalEntriesReturned"], 1, "the tag leaves a log query as it is");
     for path in ["/loki/api/v1/detected_fields", "/loki/api/v1/patterns", "/skald/api/v1/facets"] {
         let describe = |query| get(&world, &url(path, query, "step=1d")).text();
         assert_eq!(describe(query), describe("{app=`0`} | json"), "{path}");

@@ -131,6 +131,9 @@ fn a_refusal_has_its_status_and_holds_nothing() {
     for (query, more, text) in [
         ("{team=", "", "parse error"),
         ("rate({team=`a`}[1m])", "", "only log selector"),
+        ("{team=`a`} | dedup id", "", "a tail cannot have dedup"),
+        ("{team=`a`} | sort by (id)", "", "a tail cannot have dedup"),
+        ("{team=`a`} | context after 1", "", "a tail cannot have dedup"),
         ("{team=`a`} |~ `(`", "", "missing closing )"),
         (ALL, "limit=5001", "max entries limit"),
         (ALL, "delay_for=6", "delay_for"),

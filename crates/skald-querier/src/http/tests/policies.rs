@@ -155,6 +155,8 @@ fn questions(route: &Route) -> &'static [(&'static str, &'static str)] {
                 ("", "query=SEL&limit=3&direction=forward"),
                 ("", "query=SEL&limit=3&cursor=start"),
                 ("", "query=SEL |= `k1` | json | team!=`b`&limit=5"),
+                ("", "query=SEL |= `k1` | context before 2 after 2&limit=3"),
+                ("", "query=SEL | json | sort by (owner desc) | dedup kind | context after 1"),
                 ("", "query=sum(count_over_time(SEL[6h]))&step=6h"),
                 ("", "query=sum by (owner, __tenant_id__) (bytes_over_time(SEL | json | kind=`k0` [6h]))&step=6h"),
             ],
