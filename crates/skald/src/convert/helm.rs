@@ -100,7 +100,7 @@ pub fn convert(conversion: &mut Conversion) {
 fn topology(conversion: &mut Conversion) -> bool {
     let mode = conversion.value("chart.deploymentMode");
     let is_single =
-        (mode == "SingleBinary" || mode == "Monolithic") && conversion.value("chart.singleBinary.replicas").as_u64().unwrap_or(1) <= 1;
+        (mode == "SingleBinary" || mode == "Monolithic") && count_in(conversion.value("chart.singleBinary.replicas")).unwrap_or(1) <= 1;
     let url = conversion.settings.get(&path("config.storage.url"));
     let (has_bucket, names_bucket) = (url.is_some_and(|url| url.held.is_none()), url.is_some());
     let is_cluster = !is_single && has_bucket;
@@ -128,11 +128,16 @@ fn replicas(conversion: &mut Conversion) {
         ("ruler", "ruler", 1),
     ] {
         for at in conversion.open(&format!("chart.{of}.replicas")) {
-            if let Some(count) = conversion.key(at).value.as_u64().filter(|count| *count > 0) {
+            if let Some(count) = count_in(&conversion.key(at).value).filter(|count| *count > 0) {
                 conversion.put(at, path(&format!("{to}.replicas")), count.max(least).into(), None);
             }
         }
     }
+}
+
+/// A template takes `"3"` as it takes `3`.
+fn count_in(value: &Value) -> Option<u64> {
+    value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
 /// Zones are real only where their ingesters are bound to nodes of three different ones.

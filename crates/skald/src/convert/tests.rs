@@ -1,5 +1,6 @@
 use super::*;
 use proptest::prelude::*;
+use regex::Regex;
 use serde_json::{Value, json};
 use skald_config::{Config, Limits};
 use std::collections::BTreeMap;
@@ -296,6 +297,12 @@ fn odd_value() -> impl Strategy<Value = Value> {
     })
 }
 
+#[test]
+fn replicas_may_be_quoted() {
+    let values = Regex::new(r"replicas: (\d+)").unwrap().replace_all(sample!("scalable.values").1, "replicas: '$1'");
+    assert_eq!(converted(&[&values]).output, of_sample("scalable.values").output);
+}
+
 /// JSON is YAML, but for some characters.
 fn as_yaml(value: &Value) -> String {
     value.to_string().replace('\u{85}', "\\u0085").replace('\u{2028}', "\\u2028")
@@ -325,6 +332,19 @@ proptest! {
         let is_enforced = [&root, &root["loki"]].iter().any(|config| config["compactor"]["retention_enabled"] == true);
         prop_assert!(!has_retention(&result) || is_enforced);
         prop_assert!(!format!("{result:?}").contains(SECRET), "{:#?}", result);
+    }
+
+    #[test]
+    fn mutated_files_are_converted_or_refused_with_their_name(
+        bytes in skald_testkit::mutated(
+            SAMPLES.map(|(texts, _)| texts[0].1),
+            &[": ", "- ", "\n", "  ", "\"", "{", "[", "&a ", "*a", "<<: ", "---\n", "${A}", "${", "null", "-1", "1h", "://", "@", "é"],
+        ),
+    ) {
+        match convert(&[File { name: "a.yaml".to_owned(), bytes }], "overrides.yaml") {
+            Ok(result) => prop_assert!(result.output.chars().chain(result.report.chars()).all(|c| c == '\n' || report::is_printable(c))),
+            Err(error) => prop_assert!(matches!(&error, ConvertError::Input { place, .. } if place.contains("a.yaml")), "{error}"),
+        }
     }
 
     #[test]
