@@ -11,12 +11,16 @@ const DAY: i64 = 86_400 * SECOND;
 /// With the default limits on age and order.
 const TARGET: &str = "limits_config: {backfill_rate_mb: 100}\n";
 
-/// Pushes the entries of these numbers, which are 2 seconds apart from `start` on. Every tenth has the time of the one before.
+/// Pushes the entries of these numbers, which are 2 seconds apart from `start` on. Every tenth has the time of the one before, and every
+/// seventh brings its own level.
 fn push(server: &Server, start: i64, numbers: std::ops::Range<i64>) {
     let stream = |number: i64| {
         let labels = [json!({"app": "a"}), json!({"app": "a", "pod": "x.1"}), json!({"job": "b\"c"})];
         let at = start + (number - i64::from(number % 10 == 9)) * 2 * SECOND;
-        let value = json!([at.to_string(), format!("level=warn n={number} é\t"), {"trace_id": format!("{number:x}"), "pod": "y"}]);
+        let mut value = json!([at.to_string(), format!("level=warn n={number} é\t"), {"trace_id": format!("{number:x}"), "pod": "y"}]);
+        if number % 7 == 0 {
+            value[2]["detected_level"] = json!("error");
+        }
         json!({"stream": labels[number as usize / 2 % 3], "values": [value]})
     };
     server.push("", &json!({"streams": numbers.map(stream).collect::<Vec<_>>()}).to_string());

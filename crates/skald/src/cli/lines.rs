@@ -79,6 +79,8 @@ pub fn encoding_named(name: &str) -> Result<&'static Encoding, String> {
 pub struct Lines<R> {
     reader: R,
     encoding: &'static Encoding,
+    /// Whether a carriage return ends a line too.
+    ends_at_return: bool,
     line: Vec<u8>,
     number: u64,
 }
@@ -100,7 +102,17 @@ pub enum Line<'a> {
 
 impl<R: BufRead> Lines<R> {
     pub fn new(reader: R) -> Self {
-        Lines { reader, encoding: UTF_8, line: Vec::new(), number: 0 }
+        Lines { reader, encoding: UTF_8, ends_at_return: false, line: Vec::new(), number: 0 }
+    }
+
+    /// Lets carriage returns end lines, if the buffered input has one and no newline. A live pipe shows too little for that.
+    ///
+    /// # Errors
+    /// Read errors.
+    pub fn detecting_returns(mut self) -> io::Result<Self> {
+        let head = self.peek()?.trim_ascii_end();
+        self.ends_at_return = !head.contains(&b'\n') && head.contains(&b'\r');
+        Ok(self)
     }
 
     pub fn reader(&self) -> &R {
@@ -126,8 +138,10 @@ impl<R: BufRead> Lines<R> {
     /// # Errors
     /// Read errors.
     pub fn head(&mut self) -> io::Result<Cow<'_, str>> {
-        let (encoding, bytes) = (self.encoding, self.peek()?);
-        Ok(encoding.decode_without_bom_handling(&bytes[..memchr::memrchr(b'\n', bytes).unwrap_or(bytes.len())]).0)
+        let (encoding, ends_at_return, bytes) = (self.encoding, self.ends_at_return, self.peek()?);
+        let end = memchr::memrchr(if ends_at_return { b'\r' } else { b'\n' }, bytes).unwrap_or(bytes.len());
+        let (text, _) = encoding.decode_without_bom_handling(&bytes[..end]);
+        Ok(if ends_at_return { text.replace('\r', "\n").into() } else { text })
     }
 
     /// The next line. The last one may lack a newline, and a trailing newline adds no empty line.
@@ -149,7 +163,7 @@ impl<R: BufRead> Lines<R> {
                 break;
             }
             any = true;
-            let newline = memchr::memchr(b'\n', bytes);
+            let newline = if self.ends_at_return { memchr::memchr2(b'\n', b'\r', bytes) } else { memchr::memchr(b'\n', bytes) };
             let part = &bytes[..newline.unwrap_or(bytes.len())];
             too_long |= self.line.len() + part.len() > LINE_LEN_MAX;
             if !too_long {

@@ -32,6 +32,10 @@ pub fn run(mut target: Client, args: &ImportArgs, cli: &Cli, console: &mut Conso
         return files::run(&target, args, cli, console);
     }
     let mut source = args.source.client(cli)?;
+    // A user of logcli may still have the old server in LOKI_ADDR.
+    if (source.address(), source.headers()) == (target.address(), target.headers()) {
+        return Err(CliError::Usage("the source is the target too: name the new server with --addr or LOKI_ADDR".to_owned()));
+    }
     source.timeout = target.timeout;
     history::run(&source, &target, args, cli, console)
 }

@@ -148,6 +148,7 @@ impl Side {
             (Side::Target, ClientError::Refused { body, .. }) if error.is_denial() && !body.contains("backfill_rate_mb") => {
                 "\nAn import needs the scope write, and from a source also read. `skald whoami` shows what the credential may do."
             }
+            (_, ClientError::Refused { status: 404, .. }) => "\nGive the server's address without /loki/api/v1 and what follows it.",
             (Side::Target, ClientError::Refused { status: 413, .. }) => "\nLower --batch-bytes.",
             _ => "",
         }

@@ -50,7 +50,9 @@ struct Status {
 
 /// Whether the file that begins with `head` is an export.
 pub fn is_export(head: &str) -> bool {
-    let first = head.lines().find(|line| !line.trim_ascii().is_empty()).unwrap_or_default();
+    // Behind a remark, it must not pass for a log of JSON: its labels would be lost without a word.
+    let is_remark = |line: &str| line.trim_ascii().is_empty() || ["#", "//", "```"].iter().any(|mark| line.starts_with(mark));
+    let first = head.lines().find(|line| !is_remark(line)).unwrap_or_default();
     match serde_json::from_str::<Record<'_>>(first) {
         Ok(record) => record.timestamp.parse::<i64>().is_ok() && record.labels.get().starts_with('{') && record.metadata.is_some(),
         Err(error) if error.is_eof() => first.starts_with(r#"{"timestamp":""#) && first.contains(r#","labels":{"#),

@@ -8,13 +8,20 @@ use crate::cli::push::stamp::Stamper;
 use serde_json::value::RawValue;
 use skald_model::{Labels, Timestamp};
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
 /// Where the parts of an entry are in an object.
 pub struct Fields {
     time: Option<String>,
-    /// The name of each label, and its field.
-    labels: Vec<(String, String)>,
+    labels: Vec<LabelField>,
     line: Option<String>,
+}
+
+struct LabelField {
+    name: String,
+    field: String,
+    /// Set once a line has had the field.
+    found: OnceLock<()>,
 }
 
 impl Fields {
@@ -23,15 +30,15 @@ impl Fields {
     /// # Errors
     /// Usage errors.
     pub fn new(args: &FileImportArgs) -> Result<Option<Self>, CliError> {
-        let mut labels = Vec::<(String, String)>::new();
+        let mut labels = Vec::<LabelField>::new();
         for given in &args.label_field {
             let plain = || (given.replace(|c: char| !c.is_ascii_alphanumeric(), "_"), given.clone());
             let (name, field) = given.split_once('=').map_or_else(plain, |(name, field)| (name.to_owned(), field.to_owned()));
-            if name.is_empty() || !is_selectable(&name) || labels.iter().any(|(other, _)| *other == name) {
+            if name.is_empty() || !is_selectable(&name) || labels.iter().any(|other| other.name == name) {
                 let why = "each needs a name of its own, of letters, digits and _, as in NAME=FIELD";
                 return Err(CliError::Usage(format!("--label-field {given:?}: {why}")));
             }
-            labels.push((name, field));
+            labels.push(LabelField { name, field, found: OnceLock::new() });
         }
         let fields = Fields { time: args.time_field.clone(), labels, line: args.line_field.clone() };
         Ok((fields.time.is_some() || fields.has_labels() || fields.line.is_some()).then_some(fields))
@@ -39,6 +46,11 @@ impl Fields {
 
     pub fn has_labels(&self) -> bool {
         !self.labels.is_empty()
+    }
+
+    /// The fields of labels that no line has had so far.
+    pub fn never_found(&self) -> impl Iterator<Item = &str> {
+        self.labels.iter().filter(|label| label.found.get().is_none()).map(|label| label.field.as_str())
     }
 
     /// `given`, and the labels of the fields that the object has.
@@ -49,8 +61,11 @@ impl Fields {
         if self.labels.is_empty() {
             return Ok(given.clone());
         }
-        let own = self.labels.iter().filter(|(name, _)| given.get(name).is_none());
-        let own = own.filter_map(|(name, field)| Some((name.as_str(), text_of(find(members, field)?))));
+        let own = self.labels.iter().filter_map(|label| {
+            let value = find(members, &label.field)?;
+            label.found.get_or_init(|| ());
+            given.get(&label.name).is_none().then(|| (label.name.as_str(), text_of(value)))
+        });
         let labels = Labels::from_pairs(own.chain(given.iter().map(|(name, value)| (name, value.into())))).expect("each name comes once");
         if labels.is_empty() { Err("it has none of the fields of --label-field, and there is no --label".to_owned()) } else { Ok(labels) }
     }

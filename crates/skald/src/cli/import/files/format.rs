@@ -24,7 +24,7 @@ pub type Emit<'e> = &'e mut dyn FnMut(&Labels, Timestamp, &str, &[(Cow<'_, str>,
 pub struct Options {
     pub encoding: Option<&'static Encoding>,
     labels: Option<Labels>,
-    fields: Option<Fields>,
+    pub fields: Option<Fields>,
     zone: TimeZone,
     date_order: Option<DateOrder>,
 }

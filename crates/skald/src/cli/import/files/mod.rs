@@ -16,6 +16,7 @@ use crate::cli::client::Client;
 use crate::cli::console::Console;
 use crate::cli::error::CliError;
 use crate::cli::push::count;
+use fields::Fields;
 use format::Options;
 use inputs::Input;
 use ledger::{Done, Ledger};
@@ -57,6 +58,9 @@ pub fn run(target: &Client, args: &ImportArgs, cli: &Cli, console: &mut Console)
     read_and_push(&left, &reader, &target, args.workers.map_or(cores.min(WORKERS_MAX), usize::from));
     target.warn_of_age(Timestamp(reader.oldest.load(Ordering::Relaxed)));
     state.close(report.finish())?;
+    for field in options.fields.iter().flat_map(Fields::never_found) {
+        report.warn(&format!("warning: no line that was read has the field {field:?} of --label-field"));
+    }
     report.note(&format!("complete: {}", count(all.len() as u64, "file", "files")));
     Ok(())
 }

@@ -126,7 +126,8 @@ impl Reader<'_> {
             true => self.stdin.lock().take().unwrap_or_else(|| Box::new(io::empty())),
             false => Box::new(open_file(&input.path)?),
         };
-        lines::open(Box::new(Filling { inner, bytes_read: Arc::clone(&self.bytes_read) }), self.options.encoding, READ_LEN)
+        lines::open(Box::new(Filling { inner, bytes_read: Arc::clone(&self.bytes_read) }), self.options.encoding, READ_LEN)?
+            .detecting_returns()
     }
 }
 

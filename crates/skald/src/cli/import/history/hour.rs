@@ -69,10 +69,13 @@ impl Copier<'_> {
         let begun = self.state.read(|ledger| ledger.copied(group, hour));
         let mut reading = Reading { returned: begun.entries, ..Reading::default() };
         let rest = TimeRange::new(Timestamp(begun.until).clamp(hour.start, hour.end), hour.end);
+        // The target takes an entry for a new one if its live push had a `detected_level`, so what it has is not sent again.
+        let overlaps = expected > 0 && !self.target_has(0, group, hour)?;
         self.reader().read(group, rest, expected.saturating_sub(begun.entries), &mut |part, span, window| {
             reading.returned += window.returned;
             reading.doubt = reading.doubt.take().or(window.doubt);
-            reading.refusal = self.push(&window.entries)?.or(reading.refusal.take());
+            let entries = if overlaps { self.missing(part, span, window.entries)? } else { window.entries };
+            reading.refusal = self.push(&entries)?.or(reading.refusal.take());
             let is_whole = part.streams.len() == group.streams.len() && reading.doubt.is_none() && reading.refusal.is_none();
             let copied = Copied { until: span.end.0, entries: reading.returned };
             if is_whole && span.end < hour.end { self.state.update(|ledger| ledger.set_copied(group, hour, copied)) } else { Ok(()) }

@@ -8,6 +8,7 @@ mod hour;
 mod ledger;
 mod queries;
 mod streams;
+mod timeline;
 mod windows;
 
 use super::error::ImportError;
@@ -27,6 +28,7 @@ use ledger::Ledger;
 use skald_logql::ast::Matcher;
 use skald_model::{Day, TimeRange, Timestamp};
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use timeline::Timeline;
 
 const SECOND: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * SECOND;
@@ -70,7 +72,8 @@ pub fn run(source: &Client, target: &Client, args: &ImportArgs, cli: &Cli, conso
 fn copy_days(copier: &Copier<'_>, selector: &[Matcher], range: TimeRange, workers: u16) -> Result<(), ImportError> {
     let report = copier.source.report;
     let days: Vec<TimeRange> = pieces(range, DAY).filter(|day| !copier.state.read(|ledger| ledger.has_day(Day::of(day.start)))).collect();
-    for (number, &day) in days.iter().enumerate() {
+    let mut timeline = Timeline::of(&days);
+    for &day in &days {
         let groups = groups::divide(streams::list(copier.source, selector, day)?.streams, selector);
         let hours: Vec<TimeRange> = pieces(day, HOUR).collect();
         let (total, next, done, verified) = (groups.len() * hours.len(), AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0));
@@ -86,12 +89,13 @@ fn copy_days(copier: &Copier<'_>, selector: &[Matcher], range: TimeRange, worker
                     Some(difference) => report.problem(format!("{}, {}: {difference}", show(hour), group.name())),
                 }
                 let share_of_day = (done.fetch_add(1, Ordering::Relaxed) + 1) as f64 / total as f64;
-                report.set_share((number as f64 + share_of_day) / days.len() as f64);
+                report.set_share(timeline.share(day, share_of_day));
             }
             Ok(())
         };
         std::thread::scope(|scope| (0..workers).for_each(|_| _ = scope.spawn(|| report.stop_at(work()))));
         report.go_on()?;
+        timeline.finish(day, groups.is_empty());
         if verified.into_inner() == total {
             copier.state.update(|ledger| ledger.finish_day(Day::of(day.start), groups.is_empty()))?;
         }

@@ -35,6 +35,25 @@ fn every_kind_of_file_gives_the_same_entries_and_equal_lines_stay() {
 }
 
 #[test]
+fn carriage_returns_end_lines_only_in_a_file_without_newlines() {
+    let with_inner = log(9).replace("request", "10%\r20%");
+    for (text, want) in [(log(9).replace('\n', "\r"), log(9)), (with_inner.clone(), with_inner)] {
+        let (folder, target) = (tempfile::tempdir().unwrap(), FakeLoki::start([]));
+        check_complete(&import(&target, folder.path(), &[&file(folder.path(), "a.log", text.as_bytes())]));
+        assert_eq!(lines(&target), want);
+    }
+}
+
+#[test]
+fn a_label_field_that_no_line_has_is_named() {
+    let (folder, target) = (tempfile::tempdir().unwrap(), FakeLoki::start([]));
+    let path = file(folder.path(), "a.jsonl", b"{\"ts\":1768816800}\n{\"ts\":1768816801,\"rare\":1}");
+    let ran = import(&target, folder.path(), &[&path, "--label=a=b", "--label-field=rare", "--label-field=typo"]);
+    check_complete(&ran);
+    assert!(ran.err.contains("has the field \"typo\"") && !ran.err.contains("\"rare\""), "{}", ran.err);
+}
+
+#[test]
 fn a_cut_archive_fails_and_keeps_what_was_read() {
     for kind in ["gz", "zst", "bz2"] {
         let (folder, target, text) = (tempfile::tempdir().unwrap(), FakeLoki::start([]), log(1000));
@@ -105,7 +124,7 @@ fn a_folder_stands_for_its_data_files_and_says_if_its_export_is_unfinished() {
 }
 
 #[test]
-fn an_export_that_lacks_a_part_or_lines_or_is_csv_fails() {
+fn an_export_that_lacks_a_part_or_lines_or_is_csv_or_parquet_fails() {
     let (folder, states, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), FakeLoki::start([]));
     let run = || import(&target, states.path(), &[folder.path().to_str().unwrap()]);
     let record =
@@ -119,6 +138,8 @@ fn an_export_that_lacks_a_part_or_lines_or_is_csv_fails() {
     check_complete(&run());
     file(folder.path(), "other.csv", "\u{feff}timestamp,labels,metadata,parsed,line\r\n2026-01-19T09:00:00Z,{},{},{},x\r\n".as_bytes());
     check_failed(&run(), "export with --format jsonl");
+    let parquet = file(states.path(), "part-000001.parquet", b"PAR1\x15\x04\n2026-01-19T09:00:00Z x\nPAR1");
+    check_failed(&import(&target, states.path(), &[&parquet]), "part-000001.parquet: CSV and Parquet of an export are not read back");
     assert_eq!(target.inside().entries.len(), 3);
 }
 

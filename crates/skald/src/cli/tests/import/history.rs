@@ -180,7 +180,7 @@ fn a_missing_line_fails_the_verification_until_it_is_there() {
         target.pushed
     };
     moving.check_copies(&[], &history());
-    assert_eq!(moving.target.inside().pushed - pushed, 40, "only the two hours are copied again");
+    assert_eq!(moving.target.inside().pushed - pushed, 2, "only the two lines are sent");
 }
 
 #[test]
@@ -237,6 +237,11 @@ fn a_source_that_is_empty_refuses_or_is_away_is_a_failure_and_bad_flags_are_usag
     check_failed(&moving.run(&[]), "the source has no entries in this range");
     moving.source.inside().interfere = Some(Box::new(|_, _| Some(Reply::new(401, "no org id"))));
     check_failed(&moving.run(&[]), "source: the server answered 401: no org id\n--source-org-id names");
+    moving.source.inside().interfere = Some(Box::new(|_, _| Some(Reply::new(404, ""))));
+    check_failed(&moving.run(&[]), "address without /loki/api/v1");
+    let itself = moving.run(&["--source", moving.target.address()]);
+    assert!(itself.code == 2 && itself.err.contains("the source is the target too"), "{}", itself.err);
+    check_failed(&moving.run(&["--source", moving.target.address(), "--source-org-id=other"]), "the source has no entries");
     let closed = FakeServer::start(|_, _| Reply::new(0, ""));
     let ran = moving.run(&["--source", &closed.address]);
     check_failed(&ran, "source: no answer from");

@@ -4,7 +4,7 @@ use crate::cli::import::files::inputs::Version;
 use crate::cli::tests::NOW;
 use proptest::prelude::*;
 use serde_json::json;
-use skald_testkit::{Mutator, SeededRandom};
+use skald_testkit::mutated;
 use std::sync::LazyLock;
 
 const EXPORTED: &str = r#"{"timestamp":"5","labels":{"a":"b"},"metadata":{"id":"7"},"parsed":{},"line":"x\ny","cursor":"19"}"#;
@@ -87,16 +87,35 @@ fn an_export_of_the_route_must_end_well() {
 }
 
 #[test]
-fn damaged_lines_give_the_same_outcome_each_time() {
-    let mutator =
-        Mutator::new([EXPORTED, DOCKER].map(|line| line.as_bytes().to_vec()).into(), &["\"", "{", "}", ":", "null", "\\ud800", "\n"]);
-    let random = SeededRandom::new(39);
-    for _ in 0..300 {
-        let damaged = String::from_utf8_lossy(&mutator.input(&random)).into_owned();
-        for (options, first) in [(&PLAIN, EXPORTED), (&FIELDS, DOCKER)] {
-            let text = format!("{first}\n{damaged}");
-            assert_eq!(decode(options, &text), decode(options, &text));
+fn an_export_is_recognised_behind_a_remark() {
+    let found = decode(&PLAIN, &format!("// of January\n{EXPORTED}"));
+    assert!(found[0].starts_with("Lost") && found[1].starts_with(r#"{a="b"} 5 "#), "{found:?}");
+}
+
+const TEXTS: [&str; 5] = [
+    "2026-01-19 10:00:00.123 UTC [7] up\n  at main\n2026-01-19 03:00:01 PM CET down",
+    "10.0.0.1 - - [19/Jan/2026:10:00:00 +0100] \"GET /\" 200",
+    "level=info ts=2026-01-19T10:00:00Z msg=\"a \\\"b\\\"\" time=3ms",
+    "<34>Jan 19 09:00:00 host sshd[1]: a\nI0119 09:00:00.123456 1 a.go:1] b",
+    "\x1b[32m19/01/26 10:00:00\x1b[0m Europe/Berlin\n{\"ts\":1.7688168e+09}",
+];
+
+proptest! {
+    #![proptest_config(skald_testkit::property(300))]
+    #[test]
+    fn mutated_json_costs_only_its_own_lines(bytes in mutated([EXPORTED, DOCKER], &["\"", "{", "}", ":", "null", "\\ud800", "\n"])) {
+        for (options, good, line) in [(&PLAIN, EXPORTED, r#""x\ny""#), (&FIELDS, DOCKER, r#""hello""#)] {
+            let found = decode(options, &format!("{good}\n{}\n{good}", String::from_utf8_lossy(&bytes)));
+            let entries = found.iter().filter(|outcome| outcome.starts_with('{') && outcome.contains(line));
+            prop_assert!(entries.count() >= 2 && !found.iter().any(|outcome| outcome.starts_with("Fatal")), "{found:?}");
         }
+    }
+
+    #[test]
+    fn mutated_text_keeps_every_line(bytes in mutated(TEXTS, &["\"", "=", ":", " ", "\n", "[", "é", "PM", "UTC", "+", "9999", "\x1b["])) {
+        let text = format!("2026-01-19T09:00:00Z first\n{}", String::from_utf8_lossy(&bytes));
+        let found = decode(&PLAIN, &text);
+        prop_assert_eq!(found.iter().filter(|outcome| outcome.starts_with('{')).count(), text.split('\n').count());
     }
 }
 
