@@ -8,4 +8,6 @@ tool=$(command -v cargo-deny || echo "$folder/bin/cargo-deny")
 # Compiling it takes minutes, so conda-forge's build comes first.
 [ -x "$tool" ] || scripts/conda-tools.sh "$folder" "cargo-deny=$version" 2> /dev/null ||
     cargo install cargo-deny --version "$version" --locked --debug --quiet --root "$folder"
+# It reads the crates of all platforms, and a build fetches only those of this one.
+cargo fetch --locked --quiet
 "$tool" --offline --log-level warn check bans licenses sources
