@@ -33,12 +33,22 @@ const PUSHES: usize = 8;
 struct Args {
     /// The `skald` to measure. Defaults to the one beside this program.
     program: Option<PathBuf>,
-    /// The size of all lines.
-    #[arg(long, default_value_t = 250.0)]
+    /// The size of all lines. A server takes the first 100 MB into memory, faster than it can go on.
+    #[arg(long, default_value_t = 1000.0)]
     megabytes: f64,
     /// Rounds of the comparison.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: u16,
+    /// Give the server the first core and its clients the second, as if they were on two machines. Needs `taskset`.
+    #[arg(long)]
+    apart: bool,
+}
+
+/// The program that is measured.
+struct Program {
+    path: PathBuf,
+    /// Whether server and client have a core each.
+    runs_apart: bool,
 }
 
 /// The same lines as files, in a folder for each kind, and as pushes.
@@ -59,7 +69,7 @@ struct Cost {
 
 fn main() {
     let args = Args::parse();
-    let program = std::path::absolute(args.program.unwrap_or_else(skald_binary)).unwrap();
+    let program = Program { path: std::path::absolute(args.program.unwrap_or_else(skald_binary)).unwrap(), runs_apart: args.apart };
     let sizes = [args.megabytes / 10.0, args.megabytes].map(|megabytes| Logs::write((megabytes * 1e6) as usize));
     compare_rates(&program, &sizes[1], args.rounds);
     println!("peak memory of the import, MiB");
@@ -75,12 +85,13 @@ fn main() {
     }
 }
 
-fn compare_rates(program: &Path, logs: &Logs, rounds: u16) {
+fn compare_rates(program: &Program, logs: &Logs, rounds: u16) {
     let round = |_| (logs.push_to(&server(program)), KINDS.map(|kind| import(program, &[logs.path(kind)])));
     let rounds: Vec<(f64, [Cost; 3])> = (0..rounds).map(round).collect();
     let over_rounds = |figure: &dyn Fn(&(f64, [Cost; 3])) -> f64, digits| median_and_range(rounds.iter().map(figure).collect(), digits);
     let (megabytes, cores) = (logs.bytes as f64 / 1e6, std::thread::available_parallelism().unwrap());
-    println!("{megabytes:.1} MB in {} files; import and server share {cores} cores; medians of {} rounds", SHAPES.len(), rounds.len());
+    let cores = if program.runs_apart { "have a core each".to_owned() } else { format!("share {cores} cores") };
+    println!("{megabytes:.1} MB in {} files; import and server {cores}; medians of {} rounds", SHAPES.len(), rounds.len());
     println!("  ready-made pushes, MB/s  {}", over_rounds(&|round| megabytes / round.0, 1));
     for (place, kind) in KINDS.into_iter().enumerate() {
         let ratio = over_rounds(&|round| round.0 / round.1[place].seconds, 2);
@@ -89,17 +100,19 @@ fn compare_rates(program: &Path, logs: &Logs, rounds: u16) {
     }
 }
 
-fn server(program: &Path) -> Server {
-    let mut server = Server::stopped(&format!("{GENEROUS}  backfill_rate_mb: 10000\n")).built_at(program);
+fn server(program: &Program) -> Server {
+    let mut server = Server::stopped(&format!("{GENEROUS}  backfill_rate_mb: 10000\n")).built_at(&program.path);
+    program.use_core(0);
     server.restart();
+    program.use_core(1);
     server
 }
 
 /// Imports into a new server.
-fn import(program: &Path, args: &[String]) -> Cost {
+fn import(program: &Program, args: &[String]) -> Cost {
     let target = server(program);
     let begun = Instant::now();
-    let mut command = Command::new(program);
+    let mut command = Command::new(&program.path);
     command.env_clear().current_dir(target.path()).args(["import", "-q", "-z", "UTC", "--addr", target.address()]).args(args);
     let (mut child, mut cost) = (command.spawn().unwrap(), Cost { seconds: 0.0, cpu_seconds: 0.0, peak_mib: 0 });
     while child.try_wait().unwrap().is_none() {
@@ -110,6 +123,16 @@ fn import(program: &Path, args: &[String]) -> Cost {
     }
     assert!(child.wait().unwrap().success(), "the import failed");
     Cost { seconds: begun.elapsed().as_secs_f64(), ..cost }
+}
+
+impl Program {
+    /// With `--apart`, binds the main thread to `core`. What it starts from now on inherits that.
+    fn use_core(&self, core: u8) {
+        if self.runs_apart {
+            let ran = Command::new("taskset").args(["-pc", &core.to_string(), &std::process::id().to_string()]).output().expect("taskset");
+            assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
+        }
+    }
 }
 
 impl Logs {
