@@ -110,8 +110,8 @@ impl<R: BufRead> Lines<R> {
     /// # Errors
     /// Read errors.
     pub fn detecting_returns(mut self) -> io::Result<Self> {
-        let head = self.peek()?.trim_ascii_end();
-        self.ends_at_return = !head.contains(&b'\n') && head.contains(&b'\r');
+        let head = self.peek()?;
+        self.ends_at_return = !head.contains(&b'\n') && head.trim_ascii_end().contains(&b'\r');
         Ok(self)
     }
 

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 #[command(override_usage = "skald import [OPTIONS] --source <URL> --from <TIME>\n       skald import [OPTIONS] <FILE>...")]
 #[command(after_help = "\
 The server of --addr takes the entries as backfill, which needs the limit backfill_rate_mb. Repeating an import stores nothing twice.\n\n\
-After a failure or a kill, the same command goes on where it stopped. Every failure has the exit code 1.")]
+After a failure or a kill, the same command goes on where it stopped. Every failure has the exit code 1; wrong flags give 2.")]
 pub struct ImportArgs {
     /// How many requests go to the source at once [default: 2], or how many files are read at once [default: the cores, up to 4].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]

@@ -36,8 +36,8 @@ fn every_kind_of_file_gives_the_same_entries_and_equal_lines_stay() {
 
 #[test]
 fn carriage_returns_end_lines_only_in_a_file_without_newlines() {
-    let with_inner = log(9).replace("request", "10%\r20%");
-    for (text, want) in [(log(9).replace('\n', "\r"), log(9)), (with_inner.clone(), with_inner)] {
+    let with_inner = |lines| log(lines).replace("request", "10%\r20%");
+    for (text, want) in [(log(9).replace('\n', "\r"), log(9)), (with_inner(9), with_inner(9)), (with_inner(1), with_inner(1))] {
         let (folder, target) = (tempfile::tempdir().unwrap(), FakeLoki::start([]));
         check_complete(&import(&target, folder.path(), &[&file(folder.path(), "a.log", text.as_bytes())]));
         assert_eq!(lines(&target), want);

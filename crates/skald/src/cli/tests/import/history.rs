@@ -220,6 +220,21 @@ fn after_a_kill_at_any_request_the_same_command_completes_the_copy() {
 }
 
 #[test]
+fn the_source_is_not_asked_again_for_windows_that_are_done() {
+    let entries = BTreeSet::from_iter((0..120).map(|minute| entry(START + minute * 60 * SECOND, &[("app", "a")], "line", &[])));
+    let moving = Move::of(entries.clone());
+    let start = |seen: &Seen| seen.path.ends_with("query_range").then(|| seen.parameter("start").parse::<i64>().unwrap());
+    // Within the second hour, which is of the second day.
+    let border = START + HOUR + HOUR / 3;
+    moving.source.inside().interfere = Some(Box::new(move |seen, _| (start(seen) > Some(border)).then(|| Reply::new(403, "gone"))));
+    check_failed(&moving.run(&[]), "403: gone");
+    moving.source.inside().interfere = None;
+    let asked = moving.source.server.seen().len();
+    moving.check_copies(&[], &entries);
+    assert!(moving.source.server.seen()[asked..].iter().filter_map(start).min() > Some(border));
+}
+
+#[test]
 fn a_state_serves_only_its_own_import() {
     let moving = Move::of(history());
     moving.source.inside().hidden = Some("line 3".to_owned());
