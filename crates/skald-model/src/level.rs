@@ -1,5 +1,7 @@
+use serde::{Deserialize, Serialize};
+
 /// The levels that detection normalises to. The number is the slot in per-level counts on disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
 pub enum Level {
     /// No level could be found.

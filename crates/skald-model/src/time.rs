@@ -1,8 +1,9 @@
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
 /// Nanoseconds since 1970-01-01T00:00:00 UTC.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
@@ -36,7 +37,7 @@ impl fmt::Display for Timestamp {
 }
 
 /// A span of time, `start` inclusive, `end` exclusive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TimeRange {
     /// First instant inside.
     pub start: Timestamp,
@@ -65,6 +66,26 @@ impl TimeRange {
     /// Whether all of the closed span `[min, max]` is inside.
     pub fn covers(&self, min: Timestamp, max: Timestamp) -> bool {
         self.start <= min && max < self.end
+    }
+
+    /// The instants that are inside both. It may be empty.
+    pub fn intersection(&self, other: TimeRange) -> Self {
+        TimeRange { start: self.start.max(other.start), end: self.end.min(other.end) }
+    }
+
+    /// The shortest range that has both inside.
+    pub fn hull(&self, other: TimeRange) -> Self {
+        TimeRange { start: self.start.min(other.start), end: self.end.max(other.end) }
+    }
+
+    /// The closed span `[min, max]` as a range.
+    pub fn closed(min: Timestamp, max: Timestamp) -> Self {
+        TimeRange { start: min, end: Timestamp(max.0.saturating_add(1)) }
+    }
+
+    /// The last instant inside.
+    pub fn last(&self) -> Timestamp {
+        Timestamp(self.end.0.saturating_sub(1))
     }
 
     /// Whether no instant is inside.
