@@ -40,7 +40,8 @@ chaos: ## Kill, freeze and partition a local cluster under load; fails if an ack
 ui: ## Build the web page from ui/ into crates/skald-ui/dist, which is committed and embedded.
 	scripts/ui.sh build
 
-check: ## Format, clippy with warnings denied, docs, dependency policy, the web page, Python scripts, workflows.
+check: ## Copies of the version, format, clippy with warnings denied, docs, dependency policy, the web page, Python scripts, workflows.
+	scripts/version.py
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --quiet
