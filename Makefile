@@ -6,7 +6,7 @@ CARGO ?= cargo
 CLUSTER := --bin skald $(addprefix --bin skald-,distributor ingester querier compactor ruler)
 INSTALL_VICTORIA_LOGS := GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
 
-.PHONY: help run run-agent cluster chaos ui check test sim kubernetes fuzz props bench bench-access bench-import bench-ui screenshots yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
+.PHONY: help run run-agent cluster chaos ui check test sim break-rules kubernetes fuzz props bench bench-access bench-import bench-ui screenshots yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
 
 help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -42,6 +42,7 @@ ui: ## Build the web page from ui/ into crates/skald-ui/dist, which is committed
 
 check: ## Copies of the version, format, clippy with warnings denied, docs, dependency policy, the web page, Python scripts, workflows.
 	scripts/version.py
+	scripts/break-rules.py --check
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --quiet
@@ -55,6 +56,9 @@ test: ## Run all tests: unit, property, golden, fault, end-to-end, browser, pack
 
 sim: ## Long crash simulations: power cuts and kills over many seeds (SEEDS=n).
 	SKALD_SIM_SEEDS=$(or $(SEEDS),2000) $(CARGO) test --release -p skald-sim -p skald-wal -p skald-store
+
+break-rules: ## Break each of the cluster's rules in turn; fails if the simulation misses one (SEEDS=most for a rule). Edits the sources while it builds.
+	scripts/break-rules.py $(SEEDS)
 
 kubernetes: ## Test target discovery against a real kube-apiserver, built from source into .tools (Go 1.26, about ten minutes the first time).
 	SKALD_KUBERNETES_API=$$(scripts/kubernetes-api.sh) $(CARGO) test -p skald-discovery --test kubernetes_api -- --ignored --nocapture

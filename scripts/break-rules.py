@@ -2,15 +2,17 @@
 """Breaks each rule of the cluster on purpose, and reports whether the simulation notices: in a scripted scenario, or after how many seeds.
 
 All breaks are built at once, each behind a switch. This changes the sources, and changes them back: run it on a tree without other changes.
-Arguments: most seeds for a rule, and words of the rules to try (all without).
+Exits with 1 if a break goes unnoticed.
 """
 
+import argparse
 import os
 import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -18,6 +20,7 @@ BUILD = ["cargo", "test", "-p", "skald-sim", "--test", "suite", "--no-run"]
 SCENARIOS = "chaos::scenarios"
 SEEDED = "every_acknowledged_entry"
 SWITCH = "SKALD_BROKEN_RULE"
+NO_BREAK = -1
 
 
 @dataclass(frozen=True)
@@ -292,30 +295,54 @@ def build() -> Path:
     return ROOT / program.group(1)
 
 
+@cache
 def fails(program: Path, tests: str, number: int, seed: int = 0) -> bool:
     """Whether one of the tests fails with a rule broken."""
     env = {**os.environ, SWITCH: str(number), "SKALD_SIM_FIRST": str(seed), "SKALD_SIM_SEEDS": "1"}
     return subprocess.run([program, tests], cwd=ROOT / "crates/skald-sim", capture_output=True, check=False, env=env).returncode != 0
 
 
-def noticed_by(program: Path, number: int, most: int) -> str:
+def notices(program: Path, tests: str, number: int, seed: int = 0) -> bool:
+    """Whether the tests fail because of the break."""
+    if not fails(program, tests, number, seed):
+        return False
+    if fails(program, tests, NO_BREAK, seed):
+        sys.exit(f"{tests} fails with seed {seed} although no rule is broken")
+    return True
+
+
+def noticed_by(program: Path, number: int, most: int) -> str | None:
     """Runs the scenarios with a rule broken, and then the simulation seed by seed."""
-    if fails(program, SCENARIOS, number):
+    if notices(program, SCENARIOS, number):
         return "a scenario"
-    return next((str(seed + 1) for seed in range(most) if fails(program, SEEDED, number, seed)), f"not within {most}")
+    return next((str(seed + 1) for seed in range(most) if notices(program, SEEDED, number, seed)), None)
 
 
-def main(arguments: list[str]) -> None:
+def main() -> None:
     """Prints a row for each rule."""
-    most = int(arguments[0]) if arguments else 50
-    wanted = arguments[1:] or [""]
-    tried = [(number, rule.rule) for number, rule in enumerate(BREAKS) if any(word in rule.rule for word in wanted)]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--check", action="store_true", help="only check that every break still applies to the sources")
+    parser.add_argument("seeds", nargs="?", type=int, default=500, help="most seeds for a rule")
+    parser.add_argument("words", nargs="*", default=[""], help="try only the rules that have one of these")
+    arguments = parser.parse_args()
+    if arguments.check:
+        with_switches()
+        return
+    tried = [number for number, rule in enumerate(BREAKS) if any(word in rule.rule for word in arguments.words)]
+    if not tried:
+        parser.error("no rule has one of these words")
     program = build()
+    unnoticed = 0
     print("| rule | noticed by a scenario, or after so many seeds |\n|---|---|", flush=True)
     with ThreadPoolExecutor(os.cpu_count()) as threads:
-        for (_, rule), noticed in zip(tried, threads.map(lambda one: noticed_by(program, one[0], most), tried), strict=True):
-            print(f"| {rule} | {noticed} |", flush=True)
+        results = threads.map(lambda number: noticed_by(program, number, arguments.seeds), tried)
+        for number, noticed in zip(tried, results, strict=True):
+            print(f"| {BREAKS[number].rule} | {noticed or f'not within {arguments.seeds}'} |", flush=True)
+            if noticed is None:
+                unnoticed += 1
+    if unnoticed:
+        sys.exit(f"{unnoticed} of {len(tried)} breaks went unnoticed")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    main()

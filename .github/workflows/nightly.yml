@@ -17,6 +17,7 @@ jobs:
       matrix:
         include:
           - { target: sim, arguments: SEEDS=2000 }
+          - { target: break-rules, arguments: SEEDS=500 }
           - { target: fuzz, arguments: CASES=100000 }
           - { target: chaos, arguments: MINUTES=30 }
     runs-on: ubuntu-24.04
