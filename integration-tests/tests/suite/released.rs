@@ -1,6 +1,8 @@
 //! Data stored by released versions stays fully readable. See `released/README.md`.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test on real processes and files")]
 
+mod client;
+
 use integration_tests::golden::{Rules, Verdict, compare};
 use integration_tests::{Agent, GENEROUS, Server, entries, files_below, now_ns, until};
 use serde_json::Value;
@@ -8,9 +10,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const RELEASES: [&str; 2] = ["0.1", "d41b8df0"];
+const RELEASES: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 /// The releases that changed a format of the agent, and so have an `agent.tar.gz`.
-const AGENT_RELEASES: [&str; 1] = ["0.1"];
+const AGENT_RELEASES: [&str; 1] = ["0.1.0"];
 /// In each store, the days with several live objects, counted over all tenants.
 const DAYS_TO_MERGE: f64 = 6.0;
 /// The version of the data objects that a merge writes.
