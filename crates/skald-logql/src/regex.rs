@@ -6,11 +6,14 @@
 mod class;
 mod cost;
 mod error;
+mod scope;
 mod simplify;
 mod translate;
 
 pub use cost::{COST_MAX, cost};
+pub(crate) use cost::{capturing_cost, filter_cost};
 pub use error::RegexError;
+pub(crate) use scope::QueryScope;
 pub use simplify::simplifies;
 pub(crate) use simplify::{Piece, Simple, simplify};
 pub use translate::{WIDE_CLASSES_MAX, capture_groups, capture_names, translate, wide_classes};
@@ -21,6 +24,7 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use regex_syntax::hir::literal::Extractor;
 use regex_syntax::hir::{Hir, HirKind, Look};
 use std::sync::LazyLock;
+use translate::translate_without_groups;
 
 /// Maximum size of a compiled program, in bytes.
 const COMPILED_SIZE_MAX: usize = 10 << 20;
@@ -28,7 +32,7 @@ const COMPILED_SIZE_MAX: usize = 10 << 20;
 const KEPT_BYTES: u64 = 16 << 20;
 /// A program is cached if it fits one of these sizes, and is charged that size, because the engine does not report the real one.
 const KEPT_SIZES: [usize; 2] = [128 << 10, 2 << 20];
-static PROGRAMS: LazyLock<Cache<String, Program, Size>> = LazyLock::new(|| {
+static PROGRAMS: LazyLock<Cache<Key, Program, Size>> = LazyLock::new(|| {
     // One shard: a program that is larger than its shard would not be kept.
     let options = OptionsBuilder::new().estimated_items_capacity(64).weight_capacity(KEPT_BYTES).shards(1).build();
     let options = options.expect("both capacities are set");
@@ -67,6 +71,9 @@ impl Flags {
     }
 }
 
+/// A pattern in Rust's syntax, and the size of its search cache.
+type Key = (String, usize);
+
 #[derive(Clone)]
 struct Program {
     regex: Regex,
@@ -76,8 +83,8 @@ struct Program {
 #[derive(Clone)]
 struct Size;
 
-impl Weighter<String, Program> for Size {
-    fn weight(&self, text: &String, program: &Program) -> u64 {
+impl Weighter<Key, Program> for Size {
+    fn weight(&self, (text, _): &Key, program: &Program) -> u64 {
         (text.len() + program.size_max) as u64
     }
 }
@@ -87,27 +94,46 @@ impl Weighter<String, Program> for Size {
 /// # Errors
 /// [`RegexError`] with Go's message, including when the compiled program would exceed 10 MiB.
 pub fn compile(pattern: &str, flags: Flags) -> Result<Regex, RegexError> {
-    let whole = flags.wrap(&translate(pattern)?);
+    compile_translated(flags.wrap(&translate(pattern)?)).ok_or_else(|| RegexError::TooLarge(pattern.to_owned()))
+}
+
+/// Like [`compile`], but its groups capture nothing. A search takes memory for every capturing group in every state.
+pub(crate) fn compile_filter(pattern: &str, flags: Flags) -> Result<Regex, RegexError> {
+    compile_translated(flags.wrap(&translate_without_groups(pattern)?)).ok_or_else(|| RegexError::TooLarge(pattern.to_owned()))
+}
+
+fn compile_translated(whole: String) -> Option<Regex> {
+    let cache_bytes = scope::cache_bytes(&whole);
+    let program = program((whole, cache_bytes))?;
+    scope::add_program(program.size_max);
+    Some(program.regex)
+}
+
+fn program(key: Key) -> Option<Program> {
     // Each clone has its own search memory, so the cache holds none of it.
-    if let Some(kept) = PROGRAMS.get(&whole) {
-        return Ok(kept.regex);
+    if let Some(kept) = PROGRAMS.get(&key) {
+        return Some(kept);
     }
-    for size_max in KEPT_SIZES.into_iter().filter(|size_max| whole.len() <= *size_max) {
-        if let Ok(regex) = build(&whole, size_max) {
-            PROGRAMS.insert(whole, Program { regex: regex.clone(), size_max });
-            return Ok(regex);
-        }
-    }
-    build(&whole, COMPILED_SIZE_MAX).map_err(|_| RegexError::TooLarge(pattern.to_owned()))
+    let Some(small) = KEPT_SIZES.into_iter().filter(|size_max| key.0.len() <= *size_max).find_map(|size_max| build(&key, size_max)) else {
+        return build(&key, COMPILED_SIZE_MAX);
+    };
+    PROGRAMS.insert(key, small.clone());
+    Some(small)
 }
 
-/// Whether [`compile`] has this pattern cached.
+/// Whether [`compile_filter`] has this pattern cached.
 pub(crate) fn is_kept(pattern: &str, flags: Flags) -> bool {
-    translate(pattern).is_ok_and(|translated| PROGRAMS.peek(&flags.wrap(&translated)).is_some())
+    translate_without_groups(pattern).is_ok_and(|translated| PROGRAMS.peek(&(flags.wrap(&translated), scope::CACHE_BYTES_MAX)).is_some())
 }
 
-fn build(whole: &str, size_max: usize) -> Result<Regex, ::regex::Error> {
-    ::regex::bytes::RegexBuilder::new(whole).size_limit(size_max).dfa_size_limit(COMPILED_SIZE_MAX).nest_limit(NEST_MAX).build()
+fn build((whole, cache_bytes): &Key, size_max: usize) -> Option<Program> {
+    let built = ::regex::bytes::RegexBuilder::new(whole).size_limit(size_max).dfa_size_limit(*cache_bytes).nest_limit(NEST_MAX).build();
+    Some(Program { regex: built.ok()?, size_max })
+}
+
+/// The most that `replacement` can become when its `$1` and `$name` are filled in from a match of `match_len` bytes.
+pub(crate) fn expansion_bytes_max(replacement: &str, match_len: usize) -> usize {
+    replacement.len() + replacement.matches('$').count() * match_len
 }
 
 /// Iterates over the matches in `text`.

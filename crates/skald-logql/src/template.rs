@@ -21,9 +21,11 @@ mod signature;
 mod source;
 mod strings;
 mod value;
+mod work;
 
 pub use lookups::Lookups;
 
+use crate::exec::{Bounds, Unbounded};
 use crate::regex;
 use ::regex::bytes::Regex;
 use check::Names;
@@ -152,7 +154,7 @@ impl Template {
         }
         let (mut regexes, mut regex_cost) = (HashMap::new(), 0);
         for pattern in names.patterns.iter().take(COMPILED_MAX) {
-            let cost = regex::cost(pattern);
+            let cost = regex::capturing_cost(pattern);
             if regex_cost + cost <= regex::COST_MAX
                 && let Ok(compiled) = strings::compile(pattern)
             {
@@ -165,7 +167,7 @@ impl Template {
     }
 
     /// The total [`regex::cost`] of its precompiled patterns.
-    pub(crate) fn regex_cost(&self) -> usize {
+    pub fn regex_cost(&self) -> usize {
         self.regex_cost
     }
 
@@ -212,7 +214,12 @@ impl Template {
     /// # Errors
     /// A message for the user, worded as in Go.
     pub fn render(&self, subject: Subject<'_>) -> Result<String, String> {
-        eval::render(self, subject, None)
+        self.render_within(subject, &Unbounded)
+    }
+
+    /// Like [`Template::render`], but also fails once `bounds` do.
+    pub(crate) fn render_within(&self, subject: Subject<'_>, bounds: &dyn Bounds) -> Result<String, String> {
+        eval::render(self, subject, None, bounds)
     }
 
     /// Renders the template of an alert, which may query logs.
@@ -220,7 +227,7 @@ impl Template {
     /// # Errors
     /// As [`Template::render`].
     pub fn render_with(&self, subject: Subject<'_>, lookups: &dyn Lookups) -> Result<String, String> {
-        eval::render(self, subject, Some(lookups))
+        eval::render(self, subject, Some(lookups), &Unbounded)
     }
 }
 

@@ -1,6 +1,7 @@
+use super::{Bounds, Unbounded};
 use skald_model::{Column, Labels, Rows};
 use std::borrow::Cow;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
 
 /// A run of rows from one stream, as borrowed columns.
@@ -20,6 +21,9 @@ pub struct Batch<'a> {
     pub columns: &'a [Column],
     /// Index of the batch's first row in the columns.
     pub column_offset: usize,
+    /// Stages can make any row large or slow. So whoever keeps rows reports all the memory that it holds after each, and stages check with
+    /// 0 bytes as they go. Once a check fails, rows are passed over, and the owner of the bounds must discard the result.
+    pub bounds: &'a dyn Bounds,
 }
 
 /// The concatenated lines of a batch.
@@ -78,7 +82,20 @@ impl<'a> Batch<'a> {
     /// All of `rows`.
     pub fn new(labels: &'a Labels, rows: &'a Rows) -> Self {
         let lines = Lines { bytes: rows.line_bytes(), start: 0, ends: rows.line_ends() };
-        Batch { labels, timestamps: rows.timestamps(), lines: Some(lines), reduced: None, columns: rows.columns(), column_offset: 0 }
+        Batch {
+            labels,
+            timestamps: rows.timestamps(),
+            lines: Some(lines),
+            reduced: None,
+            columns: rows.columns(),
+            column_offset: 0,
+            bounds: &Unbounded,
+        }
+    }
+
+    /// Reports to [`Batch::bounds`] that its consumer now holds `held_bytes`. Breaks if it must stop.
+    pub fn charge(&self, held_bytes: usize) -> ControlFlow<()> {
+        if self.bounds.check(held_bytes).is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }
 
     /// Some consecutive rows of this batch.
@@ -215,7 +232,15 @@ mod tests {
     fn lines_of_known_length_and_unknown_bytes_are_empty() {
         let labels = Labels::from_pairs([("a", "b")]).expect("one label");
         let lines = Lines { bytes: &[], start: 3, ends: &[5, 9] };
-        let batch = Batch { labels: &labels, timestamps: &[1, 2], lines: Some(lines), reduced: None, columns: &[], column_offset: 0 };
+        let batch = Batch {
+            labels: &labels,
+            timestamps: &[1, 2],
+            lines: Some(lines),
+            reduced: None,
+            columns: &[],
+            column_offset: 0,
+            bounds: &Unbounded,
+        };
         assert_eq!((batch.line(1), lines.line_len(1)), (&[][..], 4));
     }
 }

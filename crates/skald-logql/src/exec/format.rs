@@ -1,5 +1,6 @@
 //! `line_format` and `label_format`.
 
+use super::Bounds;
 use super::batch::text;
 use super::row::{ERROR, ERROR_DETAILS, RowLabels};
 use crate::ast::LabelFormat;
@@ -15,6 +16,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) line: &'a [u8],
     /// Nanoseconds since 1970.
     pub(crate) timestamp: i64,
+    pub(crate) bounds: &'a dyn Bounds,
 }
 
 #[derive(Debug)]
@@ -111,6 +113,9 @@ impl LabelFormatter {
     pub(crate) fn format(&self, entry: Origin<'_>, row: &mut RowLabels) {
         let mut labels: Option<LabelMap> = None;
         for item in &self.items {
+            if row.is_full() || entry.bounds.check(0).is_err() {
+                return;
+            }
             match item {
                 Item::Rename { dst, src } => {
                     if let Some(value) = row.get(src).map(<[u8]>::to_vec) {
@@ -136,7 +141,10 @@ fn label_map<'t>(row: &RowLabels, templates: impl IntoIterator<Item = &'t Templa
     if templates.clone().into_iter().any(seen) {
         row.for_each(|name, value, _| pairs.push((text(name), text(value))));
     } else {
-        for name in templates.into_iter().flat_map(Template::fields) {
+        let mut names: Vec<&String> = templates.into_iter().flat_map(Template::fields).collect();
+        names.sort_unstable();
+        names.dedup();
+        for name in names {
             let value = match name.as_str() {
                 ERROR => row.error().map(str::as_bytes),
                 ERROR_DETAILS => row.details().map(str::as_bytes),
@@ -149,7 +157,7 @@ fn label_map<'t>(row: &RowLabels, templates: impl IntoIterator<Item = &'t Templa
 }
 
 fn render(template: &Template, entry: Origin<'_>, now: i64, labels: &LabelMap, row: &mut RowLabels) -> Option<String> {
-    match template.render(Subject { line: entry.line, timestamp: entry.timestamp, now, labels }) {
+    match template.render_within(Subject { line: entry.line, timestamp: entry.timestamp, now, labels }, entry.bounds) {
         Ok(text) => Some(text),
         Err(details) => {
             row.set_error(TEMPLATE_ERROR, Some(&details));

@@ -1,21 +1,21 @@
-//! The one place where regular expressions are compiled.
+//! Compiles the regular expressions of filters and selectors, whose groups capture nothing.
 
-use crate::regex::{Flags, compile as compile_with};
+use crate::regex::{Flags, compile_filter};
 use ::regex::bytes::Regex;
 
 /// Compiles an unanchored regular expression. The error is a message for the user.
 pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
-    compile_with(pattern, Flags::SEARCH).map_err(|error| error.to_string())
+    compile_filter(pattern, Flags::SEARCH).map_err(|error| error.to_string())
 }
 
 /// Compiles an anchored regular expression in which `.` does not match newlines.
 pub(crate) fn compile_anchored(pattern: &str) -> Result<Regex, String> {
-    compile_with(pattern, Flags::WHOLE).map_err(|error| error.to_string())
+    compile_filter(pattern, Flags::WHOLE).map_err(|error| error.to_string())
 }
 
 /// Compiles a stream selector's regular expression: anchored, with `.` matching newlines.
 pub(crate) fn compile_selector(pattern: &str) -> Result<Regex, String> {
-    compile_with(pattern, Flags::SELECTOR).map_err(|error| error.to_string())
+    compile_filter(pattern, Flags::SELECTOR).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

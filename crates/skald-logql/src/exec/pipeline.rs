@@ -19,6 +19,11 @@ use skald_model::{Column, Labels, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+/// Steps that an entry goes through between two checks of its bounds.
+const STEPS_PER_CHECK: usize = 8;
+/// Choosing rows cannot be interrupted, so it does not use reduced lines if they take more steps than this.
+const CHOICE_STEPS_MAX: usize = 64;
+
 /// What has to be read for a pipeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequiredColumns {
@@ -252,6 +257,12 @@ impl Scratch {
         if self.line_changed { &self.line } else { original }
     }
 
+    /// The memory of the buffers that grow with an entry.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let ParserBuffers { json, logfmt, put, line } = &self.parsers;
+        self.row.heap_bytes() + self.line.capacity() + line.capacity() + json.heap_bytes() + logfmt.heap_bytes() + put.heap_bytes()
+    }
+
     /// Length of the last processed line, if a step changed it.
     pub(crate) fn changed_line_len(&self) -> Option<usize> {
         self.line_changed.then_some(self.line.len())
@@ -359,7 +370,8 @@ impl Pipeline {
 
     /// The selected rows not ruled out by columns or reduced lines. `batch` does not need full lines.
     pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        let (Some(reduced), Some(fields)) = (&batch.reduced, self.parts.reduction.fields()) else {
+        let fields = self.parts.reduction.fields().filter(|fields| fields.steps <= CHOICE_STEPS_MAX);
+        let (Some(reduced), Some(fields)) = (&batch.reduced, fields) else {
             return self.select_by_column(batch, selection, &mut None).0;
         };
         let implied = self.implied_for(batch).flatten();
@@ -371,7 +383,8 @@ impl Pipeline {
         let mut passes = |row: usize| {
             scratch.row.begin_next();
             scratch.row.add_row_metadata(batch, &columns, row);
-            let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row] };
+            let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row], bounds: batch.bounds };
+            scratch.row.make_room_for(entry.line);
             self.parts.steps[..fields.steps].iter().all(|step| self.run_step(step, entry, &mut scratch))
         };
         if !columns.is_empty() {
@@ -398,6 +411,9 @@ impl Pipeline {
                 break;
             }
             let Some(filter) = filter else { continue };
+            if batch.bounds.check(0).is_err() {
+                return (Selection::Rows(Vec::new()), done);
+            }
             let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
             selection = match (&batch.reduced, &batch.lines) {
                 (Some(reduced), _) => filter.filter_reduced(reduced, &selection),
@@ -460,10 +476,12 @@ impl Pipeline {
     /// Runs the steps from `first` on over one entry; false drops it.
     pub(crate) fn run_steps(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         scratch.line_changed = false;
+        scratch.row.make_room_for(entry.line);
         if scratch.profile.is_some() {
             return self.run_steps_profiled(first, entry, scratch);
         }
-        self.parts.steps[first..].iter().all(|step| self.run_step(step, entry, scratch))
+        let mut steps = self.parts.steps[first..].iter().enumerate();
+        steps.all(|(at, step)| (at % STEPS_PER_CHECK > 0 || entry.bounds.check(0).is_ok()) && self.run_step(step, entry, scratch))
     }
 
     /// Like `run_steps`, but profiles each step.
@@ -472,7 +490,7 @@ impl Pipeline {
         let over_lines = self.parts.line_filters.len() + self.parts.implied.len();
         let passes = self.parts.steps.iter().enumerate().skip(first).all(|(at, step)| {
             let since = profile.now();
-            let passes = self.run_step(step, entry, scratch);
+            let passes = entry.bounds.check(0).is_ok() && self.run_step(step, entry, scratch);
             profile.add(if at < self.parts.by_column { at } else { over_lines + at }, 1, usize::from(passes), since);
             passes
         });
@@ -583,7 +601,7 @@ impl Pipeline {
             scratch.row.begin_next();
             scratch.row.add_row_metadata(batch, &columns, row);
             let line = batch.line(row);
-            if !self.run_steps(first, Origin { line, timestamp: batch.timestamps[row] }, scratch) {
+            if !self.run_steps(first, Origin { line, timestamp: batch.timestamps[row], bounds: batch.bounds }, scratch) {
                 return ControlFlow::Continue(());
             }
             stats.matched += 1;

@@ -1,8 +1,10 @@
 use super::batch::{Batch, text};
 use super::label_set::LabelSet;
+use hashbrown::HashTable;
 use skald_model::Labels;
 use std::borrow::Cow;
 use std::ops::Range;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The label that holds an entry's error.
 pub const ERROR: &str = "__error__";
@@ -12,6 +14,19 @@ pub(crate) const ERROR_DETAILS: &str = "__error_details__";
 pub(crate) const PRESERVE_ERROR: &str = "__preserve_error__";
 /// Suffix for a name that collides with an existing label.
 pub const EXTRACTED: &str = "_extracted";
+
+/// The error of an entry whose stages set more labels than it has room for.
+const LIMIT_ERROR: &str = "LabelLimitErr";
+const LIMIT_DETAILS: &str = "the stages set more labels than 4 MiB plus 8 times the line; parse only the fields that you need";
+/// The room of an entry for the labels that stages set: these bytes, and more for each byte of its stored line.
+const ROOM_BYTES: usize = 4 << 20;
+const ROOM_PER_LINE_BYTE: usize = 8;
+/// Keeps offsets within 32 bits.
+const ROOM_BYTES_MAX: usize = 1 << 30;
+/// The room that a label takes apart from its name and value.
+const LABEL_BYTES: usize = 32;
+/// Up to this many slots, looking at each is faster than hashing.
+const UNINDEXED_MAX: usize = 48;
 
 /// Whether `name` is the error or error details label.
 pub fn names_error(name: &str) -> bool {
@@ -37,6 +52,10 @@ pub struct RowLabels {
     /// Stream labels that were dropped or renamed, as indices into the stream's sorted labels.
     masked: Vec<usize>,
     slots: Vec<Slot>,
+    /// The positions of all slots by the hashes of their names, or empty while they are few.
+    index: HashTable<usize>,
+    /// The bytes that stages may still set. `None` once a label did not fit.
+    room: Option<usize>,
     text: Vec<u8>,
     error: Option<Cow<'static, str>>,
     details: Option<String>,
@@ -53,7 +72,16 @@ struct Slot {
 
 impl Default for RowLabels {
     fn default() -> Self {
-        RowLabels { stream: Labels::empty(), masked: Vec::new(), slots: Vec::new(), text: Vec::new(), error: None, details: None }
+        RowLabels {
+            stream: Labels::empty(),
+            masked: Vec::new(),
+            slots: Vec::new(),
+            index: HashTable::new(),
+            room: Some(ROOM_BYTES),
+            text: Vec::new(),
+            error: None,
+            details: None,
+        }
     }
 }
 
@@ -68,9 +96,35 @@ impl RowLabels {
     pub(crate) fn begin_next(&mut self) {
         self.masked.clear();
         self.slots.clear();
+        self.index.clear();
+        self.room = Some(ROOM_BYTES);
         self.text.clear();
         self.error = None;
         self.details = None;
+    }
+
+    /// Gives the entry the room that its stored line earns it. Call it before the first stage.
+    pub(crate) fn make_room_for(&mut self, line: &[u8]) {
+        self.room = Some((ROOM_BYTES + ROOM_PER_LINE_BYTE * line.len()).min(ROOM_BYTES_MAX));
+    }
+
+    /// Uses up room, and sets the entry's error if there is too little.
+    pub(crate) fn take_room(&mut self, bytes: usize) {
+        let Some(room) = self.room else { return };
+        self.room = room.checked_sub(bytes);
+        if self.is_full() {
+            self.set_error(LIMIT_ERROR, Some(LIMIT_DETAILS));
+        }
+    }
+
+    /// Whether stages can set no more labels.
+    pub(crate) fn is_full(&self) -> bool {
+        self.room.is_none()
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let slots = self.slots.capacity() * size_of::<Slot>() + self.index.capacity() * size_of::<usize>();
+        slots + self.text.capacity() + self.details.as_ref().map_or(0, String::len)
     }
 
     /// Adds the metadata of one row of `batch`, from the columns that are needed.
@@ -101,6 +155,36 @@ impl RowLabels {
         self.text.extend_from_slice(value);
         let end = self.text.len() as u32;
         self.slots.push(Slot { name: start..middle, value: middle..end, category, live: true });
+        if self.slots.len() > UNINDEXED_MAX || !self.index.is_empty() {
+            self.index_new_slots();
+        }
+    }
+
+    #[cold]
+    fn index_new_slots(&mut self) {
+        let mut index = std::mem::take(&mut self.index);
+        for at in index.len()..self.slots.len() {
+            index.insert_unique(self.name_hash(at), at, |at| self.name_hash(*at));
+        }
+        self.index = index;
+    }
+
+    fn name_hash(&self, at: usize) -> u64 {
+        xxh3_64(self.bytes(&self.slots[at].name))
+    }
+
+    /// The last slot takes its place.
+    fn remove_slot(&mut self, at: usize) {
+        if !self.index.is_empty() {
+            let last = self.slots.len() - 1;
+            if let Ok(entry) = self.index.find_entry(self.name_hash(at), |other| *other == at) {
+                entry.remove();
+            }
+            if let Some(moved) = self.index.find_mut(self.name_hash(last), |other| *other == last) {
+                *moved = at;
+            }
+        }
+        self.slots.swap_remove(at);
     }
 
     fn bytes(&self, range: &Range<u32>) -> &[u8] {
@@ -108,9 +192,14 @@ impl RowLabels {
     }
 
     fn find(&self, name: &[u8], wanted: impl Fn(&Slot) -> bool) -> Option<usize> {
-        self.slots
-            .iter()
-            .position(|slot| (slot.name.end - slot.name.start) as usize == name.len() && wanted(slot) && self.bytes(&slot.name) == name)
+        let is_it =
+            |slot: &Slot| (slot.name.end - slot.name.start) as usize == name.len() && wanted(slot) && self.bytes(&slot.name) == name;
+        if self.index.is_empty() { self.slots.iter().position(is_it) } else { self.find_indexed(name, is_it) }
+    }
+
+    #[cold]
+    fn find_indexed(&self, name: &[u8], is_it: impl Fn(&Slot) -> bool) -> Option<usize> {
+        self.index.iter_hash(xxh3_64(name)).copied().filter(|at| is_it(&self.slots[*at])).min()
     }
 
     /// The value set by metadata or a stage, or else the stream's. Does not include the error labels.
@@ -145,10 +234,14 @@ impl RowLabels {
         self.find(name, |slot| slot.category == Category::Parsed).is_some()
     }
 
-    /// Sets a parsed label, replacing any value from metadata or an earlier stage.
+    /// Sets a parsed label, replacing any value from metadata or an earlier stage, if the entry has room for it.
     pub(crate) fn set_parsed(&mut self, name: &[u8], value: &[u8]) {
+        self.take_room(LABEL_BYTES + name.len() + value.len());
+        if self.is_full() {
+            return;
+        }
         while let Some(at) = self.find(name, |_| true) {
-            self.slots.swap_remove(at);
+            self.remove_slot(at);
         }
         self.push(&[name], value, Category::Parsed);
     }

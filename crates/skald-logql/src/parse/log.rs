@@ -6,6 +6,7 @@ use super::{ParseError, check, pattern};
 use crate::ast::{
     ArrangedLog, Expr, Extraction, LabelFormat, LineFilter, LineOp, LineOperand, LogExpr, MatchOp, Matcher, NamedOrMatcher, Stage,
 };
+use crate::regex::{capturing_cost, filter_cost};
 
 const MATCH_OPS: [&str; 4] = ["=", "=~", "!~", "!="];
 const OPERANDS: [&str; 2] = ["STRING", "ip"];
@@ -62,7 +63,7 @@ impl Parser<'_> {
     /// Refuses a matcher with a bad regular expression.
     pub fn check_matcher(&mut self, matcher: &Matcher) -> Result<(), ParseError> {
         if self.judges_regexes() && matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex) {
-            self.count_regex(&matcher.value)?;
+            self.count_regex(&matcher.value, filter_cost)?;
             check::matcher_regex(&matcher.value)?;
         }
         Ok(())
@@ -109,7 +110,7 @@ impl Parser<'_> {
         }
         let text = self.demand_string(&OPERANDS)?;
         if matches!(op, LineOp::Regex | LineOp::NotRegex) {
-            self.count_regex(&text)?;
+            self.count_regex(&text, filter_cost)?;
         }
         Ok(LineOperand::Text(text))
     }
@@ -141,7 +142,7 @@ impl Parser<'_> {
             "logfmt" => self.logfmt()?,
             "regexp" => {
                 let regexp = self.demand_string(&["STRING"])?;
-                self.count_regex(&regexp)?;
+                self.count_regex(&regexp, capturing_cost)?;
                 check::regexp_stage(&regexp)?;
                 Stage::Regexp(regexp)
             }

@@ -7,6 +7,7 @@ use super::{METRIC_DEPTH_MAX, ParseError, check};
 use crate::ast::{
     BinaryExpr, BinaryOp, Expr, Grouping, LabelReplace, MatchGroup, MetricExpr, RangeOp, VectorAggregation, VectorMatching, VectorOp,
 };
+use crate::regex::capturing_cost;
 
 /// An expression and its nesting depth. Boxed to keep recursive stack frames small.
 struct Node {
@@ -144,7 +145,7 @@ impl Parser<'_> {
             *string = self.demand_string(&["STRING"])?;
         }
         self.demand(")", &[")"])?;
-        self.count_regex(&strings[3])?;
+        self.count_regex(&strings[3], capturing_cost)?;
         check::label_replace(&strings[3])?;
         Ok(replace(inner, strings))
     }

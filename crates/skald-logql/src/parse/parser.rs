@@ -131,10 +131,10 @@ impl<'a> Parser<'a> {
     }
 
     /// Adds a regular expression's parse and compile cost to the query's total, and fails if that is too high.
-    pub fn count_regex(&mut self, pattern: &str) -> Result<(), ParseError> {
+    pub fn count_regex(&mut self, pattern: &str, cost: fn(&str) -> usize) -> Result<(), ParseError> {
         self.wide_classes += regex::wide_classes(pattern);
         if self.wide_classes <= regex::WIDE_CLASSES_MAX {
-            self.regex_cost = self.regex_cost.saturating_add(regex::cost(pattern));
+            self.regex_cost = self.regex_cost.saturating_add(cost(pattern));
             if self.regex_cost <= regex::COST_MAX {
                 return Ok(());
             }

@@ -31,10 +31,15 @@ impl ArrangedPlan {
                 Arranging::Dedup(names) => {
                     names.iter().try_for_each(|name| check_field(stage, name, &log.stages))?;
                     arrangement.dedup.clone_from(names);
+                    // A repeated name changes nothing, but its value would be copied again.
+                    let mut seen = BTreeSet::new();
+                    arrangement.dedup.retain(|name| seen.insert(name.clone()));
                 }
                 Arranging::Sort(fields) => {
                     fields.iter().try_for_each(|field| check_field(stage, &field.name, &log.stages))?;
                     arrangement.sort.clone_from(fields);
+                    let mut seen = BTreeSet::new();
+                    arrangement.sort.retain(|field| seen.insert(field.name.clone()));
                     arrangement.dedups_before_sort = !arrangement.dedup.is_empty();
                     params.rewrites = params.rewrites.without(Rewrite::StopAtLimit);
                 }

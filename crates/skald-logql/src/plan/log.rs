@@ -2,6 +2,7 @@ use super::hints::UsedLabels;
 use super::{Direction, Params, PlanError, Rewrite, stages};
 use crate::ast::LogExpr;
 use crate::exec::{Columns, LineNeed, LogCollector, LogRequest, Pipeline, RequiredColumns, Selector, Thinning};
+use crate::regex::QueryScope;
 use skald_model::{TimeRange, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ impl LogPlan {
     /// # Errors
     /// See [`PlanError`].
     pub fn with_columns(log: &LogExpr, params: &Params, columns: Columns) -> Result<Self, PlanError> {
+        let _regexes = QueryScope::enter();
         let selector = Selector::compile(&log.matchers).map_err(PlanError::Regex)?;
         let needs = RequiredColumns { lines: LineNeed::Bytes, columns };
         let pipeline = stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)?;
@@ -48,6 +50,7 @@ impl LogPlan {
     /// # Errors
     /// See [`PlanError`].
     pub fn filter(log: &LogExpr, params: &Params) -> Result<Pipeline, PlanError> {
+        let _regexes = QueryScope::enter();
         let needs = RequiredColumns { lines: LineNeed::None, columns: Columns::Names(BTreeSet::new()) };
         stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)
     }

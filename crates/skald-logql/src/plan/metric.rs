@@ -11,6 +11,7 @@ use crate::exec::{
     SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar, join, result,
     scalar_result,
 };
+use crate::regex::QueryScope;
 use skald_model::Timestamp;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub struct MetricPlan {
     instant: bool,
     keep_order: bool,
     series_max: usize,
+    regex_bytes: usize,
 }
 
 /// A step of evaluation above the leaves.
@@ -81,6 +83,7 @@ impl MetricPlan {
         let profile = params.profile.clone();
         let mut builder =
             Builder { steps, profile, leaves: Vec::new(), uses: Vec::new(), sums: Vec::new(), template_cost: 0, series_max, now, rewrites };
+        let regexes = QueryScope::enter();
         let root = builder.node(expr, true)?;
         Ok(MetricPlan {
             root,
@@ -91,12 +94,18 @@ impl MetricPlan {
             instant,
             keep_order: sorts(expr),
             series_max: params.max_series,
+            regex_bytes: regexes.program_bytes(),
         })
     }
 
     /// The range aggregations to evaluate. Empty if the query has only constants.
     pub fn leaves(&self) -> &[Arc<RangeLeaf>] {
         &self.leaves
+    }
+
+    /// An upper bound for the size of its compiled regular expressions.
+    pub fn regex_bytes(&self) -> usize {
+        self.regex_bytes
     }
 
     pub fn steps(&self) -> Steps {
@@ -145,7 +154,7 @@ impl MetricPlan {
             Node::LabelReplace { inner, replacer } => {
                 let mut vectors = self.eval(inner, leaves, account)?.into_vectors(&self.steps);
                 let before = vectors.heap_bytes();
-                vectors.series.iter_mut().for_each(|labels| replacer.replace(labels));
+                replacer.replace_all(&mut vectors.series, account)?;
                 Self::made(vectors, before, account)?
             }
             Node::Aggregate { op, parameter, grouping, inner } => {

@@ -1,6 +1,6 @@
 //! Estimates the cost of a pattern before compiling it.
 
-use super::{Flags, parse};
+use super::{Flags, Piece, Simple, parse, simplify};
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 /// Maximum total cost of a query's patterns. Compiling this much takes under a second and on the order of ten megabytes.
@@ -12,6 +12,25 @@ const PATTERN_COST: usize = 250;
 /// The approximate number of states in the compiled pattern, plus a fixed overhead. 0 if the pattern is invalid in Go.
 pub fn cost(pattern: &str) -> usize {
     parse(pattern, Flags::SEARCH).map_or(0, |hir| states(&hir).saturating_add(PATTERN_COST))
+}
+
+/// The [`cost`] of a pattern whose groups are extracted. A search keeps the places of all groups for every state.
+pub(crate) fn capturing_cost(pattern: &str) -> usize {
+    let Ok(hir) = parse(pattern, Flags::SEARCH) else { return 0 };
+    let groups = hir.properties().explicit_captures_len();
+    states(&hir).saturating_mul((groups / 2).max(1)).saturating_add(PATTERN_COST)
+}
+
+/// The [`cost`] of a filter's pattern. It may be searched as texts that each repeat a prefix, as `ab(cd|ef)` is.
+pub(crate) fn filter_cost(pattern: &str) -> usize {
+    let mut bytes = 0;
+    if pattern.contains('(')
+        && pattern.contains('|')
+        && let Some(Simple::Any(pieces)) = simplify(pattern)
+    {
+        bytes = pieces.iter().map(Piece::text_len).sum();
+    }
+    cost(pattern).max(2 * bytes)
 }
 
 fn states(hir: &Hir) -> usize {

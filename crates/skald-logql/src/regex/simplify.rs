@@ -5,6 +5,9 @@
 use super::translate;
 use regex_syntax::ast::{self, Ast};
 
+/// A prefix is repeated for each of its alternatives. If that would give more bytes than this, the pattern is not simplified.
+const EXPANDED_BYTES_MAX: usize = 256 << 10;
+
 /// A simplified regular expression.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Simple {
@@ -24,6 +27,15 @@ pub(crate) enum Piece {
         /// Whether a label value must equal this text rather than contain it.
         exact: bool,
     },
+}
+
+impl Piece {
+    pub(super) fn text_len(&self) -> usize {
+        match self {
+            Piece::NonEmpty => 0,
+            Piece::Literal { text, .. } => text.len(),
+        }
+    }
 }
 
 /// Whether filters test this pattern by plain text comparison instead of compiling it: a literal, `.*`, `.+`, nothing, an
@@ -265,8 +277,9 @@ fn concat_pieces(parts: &[Node]) -> Option<Vec<Piece>> {
             (Node::AnyStar | Node::Empty, _) => {}
             (Node::Literal { text, fold }, None) => literal = Some((text, *fold)),
             (Node::Alternate(branches), Some((prefix, fold))) if pieces.is_empty() && matches!(parts[at - 1], Node::Literal { .. }) => {
+                let mut room = EXPANDED_BYTES_MAX;
                 for branch in branches {
-                    extend_prefix(prefix, fold, branch, &mut pieces)?;
+                    extend_prefix(prefix, fold, branch, &mut pieces, &mut room)?;
                 }
             }
             _ => return None,
@@ -279,11 +292,15 @@ fn concat_pieces(parts: &[Node]) -> Option<Vec<Piece>> {
     Some(pieces)
 }
 
-fn extend_prefix(prefix: &[char], fold: bool, branch: &Node, pieces: &mut Vec<Piece>) -> Option<()> {
-    let whole = |text: &[char]| Piece::Literal { text: prefix.iter().chain(text).collect(), fold, exact: false };
+fn extend_prefix(prefix: &[char], fold: bool, branch: &Node, pieces: &mut Vec<Piece>, room: &mut usize) -> Option<()> {
+    let mut whole = |text: &[char]| {
+        let text: String = prefix.iter().chain(text).collect();
+        *room = room.checked_sub(text.len())?;
+        Some(Piece::Literal { text, fold, exact: false })
+    };
     match branch {
-        Node::Empty | Node::AnyStar => pieces.push(whole(&[])),
-        Node::Literal { text, fold: same } if *same == fold => pieces.push(whole(text)),
+        Node::Empty | Node::AnyStar => pieces.push(whole(&[])?),
+        Node::Literal { text, fold: same } if *same == fold => pieces.push(whole(text)?),
         Node::Concat(parts) => {
             let Node::Literal { text, fold: same } = &parts[0] else { return None };
             if *same != fold {
@@ -292,7 +309,7 @@ fn extend_prefix(prefix: &[char], fold: bool, branch: &Node, pieces: &mut Vec<Pi
             for piece in concat_pieces(parts)? {
                 let Piece::Literal { text: rest, .. } = piece else { return None };
                 debug_assert!(rest.starts_with(&text.iter().collect::<String>()), "pieces of a concatenation begin with its literal");
-                pieces.push(whole(&rest.chars().collect::<Vec<_>>()));
+                pieces.push(whole(&rest.chars().collect::<Vec<_>>())?);
             }
         }
         _ => return None,

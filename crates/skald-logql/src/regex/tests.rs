@@ -10,7 +10,7 @@ fn check_error(pattern: &str, want: &str) {
 /// Checks whether a compiled pattern is cached. Retries, because concurrent tests may evict it.
 #[track_caller]
 fn check_kept(pattern: &str, want: bool) {
-    let is_kept_now = |_| compile(pattern, Flags::SEARCH).is_ok() && is_kept(pattern, Flags::SEARCH);
+    let is_kept_now = |_| compile_filter(pattern, Flags::SEARCH).is_ok() && is_kept(pattern, Flags::SEARCH);
     assert_eq!((0..4).any(is_kept_now), want);
 }
 

@@ -17,6 +17,11 @@ pub fn translate(pattern: &str) -> Result<String, RegexError> {
     Translator::read(pattern).map(|translator| translator.out)
 }
 
+/// Like [`translate()`], but no group captures.
+pub(super) fn translate_without_groups(pattern: &str) -> Result<String, RegexError> {
+    Translator::read_with(pattern, false).map(|translator| translator.out)
+}
+
 /// The names of all named groups in order, including duplicates. Empty if the pattern is invalid in Go.
 pub fn capture_names(pattern: &str) -> Vec<String> {
     capture_groups(pattern).into_iter().map(|(_, name)| name).collect()
@@ -45,6 +50,8 @@ struct Translator<'a> {
     names: Vec<(usize, &'a str)>,
     /// Number of capturing groups.
     captures: usize,
+    /// Whether they are written as such.
+    is_capturing: bool,
     /// The same names for look-up.
     seen: HashSet<&'a str>,
     /// Number of wide classes.
@@ -62,6 +69,10 @@ struct Group {
 
 impl<'a> Translator<'a> {
     fn read(pattern: &'a str) -> Result<Self, RegexError> {
+        Self::read_with(pattern, true)
+    }
+
+    fn read_with(pattern: &'a str, is_capturing: bool) -> Result<Self, RegexError> {
         let mut translator = Translator {
             pattern,
             rest: pattern,
@@ -70,6 +81,7 @@ impl<'a> Translator<'a> {
             last_repeat: None,
             names: Vec::new(),
             captures: 0,
+            is_capturing,
             seen: HashSet::new(),
             wide: 0,
         };
@@ -198,7 +210,11 @@ impl<'a> Translator<'a> {
         }
         self.take(1);
         self.captures += 1;
-        self.push_group("(")
+        self.push_capture("(")
+    }
+
+    fn push_capture(&mut self, text: &str) -> Result<(), RegexError> {
+        self.push_group(if self.is_capturing { text } else { "(?:" })
     }
 
     fn push_group(&mut self, text: &str) -> Result<(), RegexError> {
@@ -265,7 +281,7 @@ impl<'a> Translator<'a> {
         let named = !name.starts_with(|c: char| c.is_ascii_digit()) && self.seen.insert(name);
         self.captures += 1;
         self.names.push((self.captures, name));
-        if named { self.push_group(&format!("(?P<{name}>")) } else { self.push_group("(") }
+        if named { self.push_capture(&format!("(?P<{name}>")) } else { self.push_capture("(") }
     }
 
     fn escape(&mut self) -> Result<(), RegexError> {

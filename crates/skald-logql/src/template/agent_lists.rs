@@ -4,10 +4,10 @@
 
 use super::functions::text;
 use super::numbers::int;
+use super::strings::Search;
 use super::strings::bounded;
 use super::value::{Map, Value};
 use crate::regex;
-use ::regex::bytes::Regex;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write;
 use std::rc::Rc;
@@ -149,16 +149,16 @@ pub(super) fn until(args: Arguments<'_>) -> CallResult {
 }
 
 /// The first n matches, or all if n is negative.
-pub(super) fn regex_find_all(regex: &Regex, args: Arguments<'_>) -> CallResult {
+pub(super) fn regex_find_all(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
     let most = usize::try_from(int(&args[1])).unwrap_or(usize::MAX);
-    list_of(regex::matches_in(regex, text(&args[0])).take(most).map(|found| Value::text(&String::from_utf8_lossy(found.as_bytes()))))
+    list_of(regex::matches_in(search.regex, text(&args[0])).take(most).map(|found| Value::text(&String::from_utf8_lossy(found.as_bytes()))))
 }
 
 /// Splits at matches into at most n pieces, or without limit if n is negative.
-pub(super) fn regex_split(regex: &Regex, args: Arguments<'_>) -> CallResult {
+pub(super) fn regex_split(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
     let (whole, most) = (text(&args[0]), usize::try_from(int(&args[1])).unwrap_or(usize::MAX));
     let end = whole.len()..whole.len();
-    let cuts = regex::matches_in(regex, whole).map(|found| found.range()).take(most.saturating_sub(1)).chain([end]).take(most);
+    let cuts = regex::matches_in(search.regex, whole).map(|found| found.range()).take(most.saturating_sub(1)).chain([end]).take(most);
     let mut from = 0;
     list_of(cuts.map(|cut| {
         let piece = &whole.as_bytes()[from..cut.start];

@@ -2,9 +2,9 @@
 
 use super::functions::text;
 use super::numbers::int;
+use super::strings::Search;
 use super::strings::bounded;
 use super::value::Value;
-use ::regex::bytes::Regex;
 use ::sha2::{Digest, Sha256};
 use ::sha3::Sha3_256;
 
@@ -152,12 +152,12 @@ pub(super) fn cat(args: Arguments<'_>) -> CallResult {
     Ok(Value::text(&joined))
 }
 
-pub(super) fn regex_match(regex: &Regex, args: Arguments<'_>) -> CallResult {
-    Ok(Value::Bool(regex.is_match(text(&args[0]).as_bytes())))
+pub(super) fn regex_match(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
+    Ok(Value::Bool(search.regex.is_match(text(&args[0]).as_bytes())))
 }
 
 /// The first match, or an empty string.
-pub(super) fn regex_find(regex: &Regex, args: Arguments<'_>) -> CallResult {
-    let found = regex.find(text(&args[0]).as_bytes());
+pub(super) fn regex_find(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
+    let found = search.regex.find(text(&args[0]).as_bytes());
     Ok(Value::text(&String::from_utf8_lossy(found.map_or(b"", |found| found.as_bytes()))))
 }

@@ -3,10 +3,10 @@
 use super::functions::text;
 use super::signature::{Kind, PureFunction, Run, Signature};
 use super::strings;
+use super::strings::Search;
 use super::value::{Map, Value};
 use super::{functions, lookups, numbers};
 use crate::units::{parse_duration, parse_float};
-use regex::bytes::Regex;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -40,9 +40,9 @@ pub(super) static FUNCTIONS: LazyLock<HashMap<&'static str, Signature>> = LazyLo
     ];
     let mut functions: HashMap<&'static str, Signature> = HashMap::new();
     functions.extend(pure.map(|(name, fixed, run)| (name, Signature { fixed, rest: None, run: Run::Pure(run) })));
-    let replace = |regex: &Regex, args: &[Value]| strings::regex_replace(regex, &[args[1].clone(), args[0].clone()]);
+    let replace = |search: &Search<'_>, args: &[Value]| strings::regex_replace(search, &[args[1].clone(), args[0].clone()]);
     functions.insert("reReplaceAll", Signature { fixed: &[Text, Text, Text], rest: None, run: Run::Pattern(replace) });
-    let matches = |regex: &Regex, args: &[Value]| Ok(Value::Bool(regex.is_match(text(&args[0]).as_bytes())));
+    let matches = |search: &Search<'_>, args: &[Value]| Ok(Value::Bool(search.regex.is_match(text(&args[0]).as_bytes())));
     functions.insert("match", Signature { fixed: &[Text, Text], rest: None, run: Run::Pattern(matches) });
     functions.insert("args", Signature { fixed: &[], rest: Some(Any), run: Run::Pure(numbered) });
     functions.insert("externalURL", Signature { fixed: &[], rest: None, run: Run::Data(|alert| alert.member("ExternalURL")) });

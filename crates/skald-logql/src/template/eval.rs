@@ -2,8 +2,10 @@
 
 use super::methods::Method;
 use super::signature::{Kind, Run, Signature};
+use super::strings::Search;
 use super::value::Value;
-use super::{Dialect, Lookups, OUTPUT_BYTES_MAX, PATTERN_WORK, Subject, Template, WORK_MAX, alert, functions, source, strings};
+use super::{Dialect, Lookups, OUTPUT_BYTES_MAX, PATTERN_WORK, Subject, Template, WORK_MAX, alert, functions, source, strings, work};
+use crate::exec::Bounds;
 use gotmpl::parse::{BranchNode, CommandNode, Expr, ListNode, Node, Number, PipeNode, SmolStr, TemplateNode};
 use std::fmt::Write;
 
@@ -11,6 +13,9 @@ use std::fmt::Write;
 const DEPTH_MAX: usize = 100;
 /// How many nodes one rendering may run.
 const STEPS_MAX: usize = 100_000;
+/// How deep blocks may nest, through all templates that call each other. This bounds the stack.
+const BLOCK_DEPTH_MAX: usize = 320;
+const TOO_MUCH_WORK: &str = "the template works on too much text";
 
 /// Why execution stopped early.
 enum Stop {
@@ -22,10 +27,27 @@ enum Stop {
 
 type EvalResult<T> = Result<T, Stop>;
 
-pub(super) fn render(template: &Template, subject: Subject<'_>, lookups: Option<&dyn Lookups>) -> Result<String, String> {
+pub(super) fn render(
+    template: &Template,
+    subject: Subject<'_>,
+    lookups: Option<&dyn Lookups>,
+    bounds: &dyn Bounds,
+) -> Result<String, String> {
     let dot = subject.labels.0.clone();
     let vars = vec![("$", dot.clone())];
-    let mut run = Renderer { template, subject, lookups, executing: template.name, vars, depth: 0, steps: 0, work: 0, out: String::new() };
+    let mut run = Renderer {
+        template,
+        subject,
+        lookups,
+        bounds,
+        executing: template.name,
+        vars,
+        depth: 0,
+        block_depth: 0,
+        steps: 0,
+        work: 0,
+        out: String::new(),
+    };
     match run.list(&template.main, &dot) {
         Ok(()) | Err(Stop::Break | Stop::Continue) => Ok(run.out),
         Err(Stop::Failed(text)) => Err(text),
@@ -36,10 +58,12 @@ struct Renderer<'t> {
     template: &'t Template,
     subject: Subject<'t>,
     lookups: Option<&'t dyn Lookups>,
+    bounds: &'t dyn Bounds,
     /// Name of the template that runs.
     executing: &'t str,
     vars: Vec<(&'t str, Value)>,
     depth: usize,
+    block_depth: usize,
     steps: usize,
     /// See [`WORK_MAX`].
     work: usize,
@@ -61,12 +85,24 @@ impl<'t> Renderer<'t> {
     }
 
     fn list(&mut self, list: &'t ListNode, dot: &Value) -> EvalResult<()> {
-        list.nodes.iter().try_for_each(|node| self.node(node, dot))
+        if self.block_depth == BLOCK_DEPTH_MAX {
+            return Err(self.failed(0, "", "the blocks of the template nest too deeply"));
+        }
+        self.block_depth += 1;
+        let done = list.nodes.iter().try_for_each(|node| self.node(node, dot));
+        self.block_depth -= 1;
+        done
+    }
+
+    /// Counts work, and returns whether the rendering may go on.
+    fn charge(&mut self, work: usize) -> bool {
+        self.work += work;
+        self.work <= WORK_MAX && self.bounds.check(0).is_ok()
     }
 
     fn node(&mut self, node: &'t Node, dot: &Value) -> EvalResult<()> {
         self.steps += 1;
-        if self.steps > STEPS_MAX {
+        if self.steps > STEPS_MAX || self.work > WORK_MAX {
             return Err(self.failed(0, "", "the template takes too many steps"));
         }
         match node {
@@ -146,7 +182,7 @@ impl<'t> Renderer<'t> {
                         run.bind(second, item.clone(), branch.pipe.is_assign);
                     }
                 }
-                if run.steps > STEPS_MAX {
+                if run.steps > STEPS_MAX || run.work > WORK_MAX {
                     Err(run.failed(0, "", "the template takes too many steps"))
                 } else {
                     run.list(&branch.body, &item)
@@ -193,6 +229,7 @@ impl<'t> Renderer<'t> {
     }
 
     fn bind(&mut self, name: &'t str, value: Value, assign: bool) {
+        self.work += self.vars.len();
         match self.vars.iter_mut().rev().find(|(known, _)| assign && *known == name) {
             Some((_, known)) => *known = value,
             None => self.vars.push((name, value)),
@@ -202,6 +239,7 @@ impl<'t> Renderer<'t> {
     fn commands(&mut self, pipe: &'t PipeNode, dot: &Value) -> EvalResult<Value> {
         let mut value = None;
         for command in &pipe.commands {
+            self.work += work::ITEM;
             value = Some(self.command(command, value, dot)?);
         }
         Ok(value.unwrap_or(Value::Nil))
@@ -248,10 +286,14 @@ impl<'t> Renderer<'t> {
         if let Some(piped) = piped {
             values.push(fitting(method.takes[wanted - 1], piped).map_err(|cause| self.failed_command(command, &cause))?);
         }
+        if !self.charge(work::of_arguments(name, &values)) {
+            return Err(self.failed_command(command, TOO_MUCH_WORK));
+        }
         Ok(method.call(&values))
     }
 
     fn expr(&mut self, expr: &'t Expr, dot: &Value) -> EvalResult<Value> {
+        self.work += work::ITEM;
         match expr {
             Expr::Dot(_) => Ok(dot.clone()),
             Expr::Nil(_) => Ok(Value::Nil),
@@ -271,6 +313,7 @@ impl<'t> Renderer<'t> {
 
     /// Splits a field chain into its base value and fields. `None` if `expr` is not a chain.
     fn chain(&mut self, expr: &'t Expr, dot: &Value) -> EvalResult<Option<(Value, &'t [SmolStr])>> {
+        self.work += self.vars.len();
         Ok(match expr {
             Expr::Field(_, fields) => Some((dot.clone(), fields)),
             Expr::Variable(_, name, fields) => match self.vars.iter().rev().find(|(known, _)| known == name) {
@@ -282,7 +325,8 @@ impl<'t> Renderer<'t> {
         })
     }
 
-    fn members(&self, expr: &Expr, start: Value, fields: &[SmolStr]) -> EvalResult<Value> {
+    fn members(&mut self, expr: &Expr, start: Value, fields: &[SmolStr]) -> EvalResult<Value> {
+        self.work += work::ITEM * fields.len();
         fields.iter().try_fold(start, |value, field| value.member(field)).map_err(|cause| self.failed_expr(expr, &cause))
     }
 
@@ -323,11 +367,12 @@ impl<'t> Renderer<'t> {
         if self.template.dialect == Dialect::Alert {
             alert::times_to_numbers(name, &mut values);
         }
+        if !self.charge(work::of_arguments(name, &values)) {
+            return Err(failed(self, TOO_MUCH_WORK));
+        }
         let result = self.run(name, signature, &values);
-        let given = result.as_ref().map_or(0, text_len);
-        self.work += cost(name, &values) + given;
-        if self.work > WORK_MAX {
-            return Err(failed(self, "the template works on too much text"));
+        if !self.charge(result.as_ref().map_or(0, |value| work::of_result(name, value))) {
+            return Err(failed(self, TOO_MUCH_WORK));
         }
         result.map_err(|cause| failed(self, &format!("error calling {name}: {cause}")))
     }
@@ -343,11 +388,16 @@ impl<'t> Renderer<'t> {
             Run::Print => self.template.printers.print(name, values),
             Run::Pattern(function) => {
                 let Value::Text(pattern) = &values[0] else { return Err("no pattern".to_owned()) };
+                // Nothing interrupts the template of an alert.
+                if self.template.dialect == Dialect::Alert && !self.charge(work::of_searches(&values[1..])) {
+                    return Err(TOO_MUCH_WORK.to_owned());
+                }
+                let bounds = self.bounds;
                 match self.template.regexes.get(&**pattern) {
-                    Some(regex) => function(regex, &values[1..]),
+                    Some(regex) => function(&Search { regex, bounds }, &values[1..]),
                     None => {
                         self.work += PATTERN_WORK;
-                        function(&strings::compile(pattern)?, &values[1..])
+                        function(&Search { regex: &strings::check_and_compile(pattern)?, bounds }, &values[1..])
                     }
                 }
             }
@@ -392,22 +442,6 @@ impl<'t> Renderer<'t> {
         }
         let value = self.expr(argument, dot)?;
         fitting(kind, value).map_err(|cause| self.failed_expr(argument, &cause))
-    }
-}
-
-/// The cost of a call, based on the size of its string arguments.
-fn cost(name: &str, values: &[Value]) -> usize {
-    // Parsed values take more memory than their source text.
-    let factor = if name == "fromJson" { 8 } else { 1 };
-    factor * values.iter().map(text_len).sum::<usize>()
-}
-
-fn text_len(value: &Value) -> usize {
-    match value {
-        Value::Text(text) => text.len(),
-        Value::List(items) => 16 * items.len(),
-        Value::Map(map) => 16 * map.members.len(),
-        Value::Nil | Value::Bool(_) | Value::Int(_) | Value::Float(_) | Value::Time(_) | Value::Duration(_) | Value::Named(_) => 0,
     }
 }
 

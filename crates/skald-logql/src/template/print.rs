@@ -21,8 +21,13 @@ pub(super) fn print(values: &[Value]) -> Result<Value, String> {
 
 /// Joins values with spaces and appends a newline.
 pub(super) fn println(values: &[Value]) -> Result<Value, String> {
-    let texts: Vec<String> = values.iter().map(Value::to_string).collect();
-    let text = texts.join(" ") + "\n";
+    let mut text = String::new();
+    for (at, value) in values.iter().enumerate() {
+        text += if at > 0 { " " } else { "" };
+        text += &value.to_string();
+        bounded(text.len())?;
+    }
+    text.push('\n');
     bounded(text.len())?;
     Ok(Value::text(&text))
 }
@@ -43,6 +48,9 @@ impl Printers {
     }
 
     pub(super) fn print(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+        if name == "printf" {
+            printf::check_size(arguments)?;
+        }
         // The escaping functions take a single string.
         let for_library = if name == "printf" { printf::for_library(arguments) } else { Some(vec![print(arguments)?]) };
         let arguments = for_library.as_deref().unwrap_or(arguments);

@@ -1,9 +1,15 @@
 //! Go `printf` behaviour that the library lacks: zero-padded strings, months and weekdays as numbers, and precision and exponents for `%v`.
 
+use super::functions::text;
+use super::numbers::int;
+use super::strings::bounded;
 use super::value::Value;
+use super::{OUTPUT_BYTES_MAX, work};
 
 /// Widest field that Go prints.
 const WIDTH_MAX: usize = 1_000_000;
+/// Longest number that a verb prints without a width: the greatest float with `%f`.
+const NUMBER_BYTES_MAX: usize = 320;
 
 /// A format verb, such as `%-5.2f`.
 struct Verb {
@@ -72,6 +78,42 @@ fn number(text: &str) -> Option<(usize, &str)> {
     let (digits, after) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
     let number = if digits.is_empty() { 0 } else { digits.parse().ok()? };
     (number <= WIDTH_MAX).then_some((number, after))
+}
+
+/// Refuses a format whose widths or repeated values could go far beyond the limit on output. The library has no limit of its own.
+pub(super) fn check_size(arguments: &[Value]) -> Result<(), String> {
+    let Some((format, values)) = arguments.split_first() else { return Ok(()) };
+    let mut bytes = 0;
+    let mut largest = 0;
+    let mut greatest = 0;
+    // A width applies to each item of a list or map.
+    let mut items = 1;
+    for value in values {
+        let size = work::deep_size(value);
+        bytes += size;
+        largest = largest.max(size);
+        match value {
+            Value::List(_) | Value::Map(_) => items = items.max(size / work::ITEM),
+            Value::Int(_) | Value::Float(_) => greatest = greatest.max(int(value).unsigned_abs().min(WIDTH_MAX as u64) as usize),
+            _ => {}
+        }
+    }
+    let mut has_indexes = false;
+    for verb in text(format).split('%').skip(1) {
+        let options = verb.split(|c: char| c.is_alphabetic()).next().unwrap_or_default();
+        let numbers = options.split(|c: char| !c.is_ascii_digit()).map(|digits| number(digits).map_or(WIDTH_MAX, |(number, _)| number));
+        let width = numbers.max().unwrap_or(0).max(if options.contains('*') { greatest } else { 0 });
+        bytes += NUMBER_BYTES_MAX + width * items;
+        // From an index on, any value may come again. A malformed one is searched for its end.
+        has_indexes |= options.contains('[');
+        if has_indexes {
+            bytes += largest + text(format).len();
+        }
+        if bytes > 8 * OUTPUT_BYTES_MAX + largest {
+            return bounded(bytes);
+        }
+    }
+    Ok(())
 }
 
 /// Rewrites a format and its values so that the library's output matches Go's. `None` to leave them unchanged.

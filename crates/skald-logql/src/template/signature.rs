@@ -1,8 +1,8 @@
 //! The functions that templates may call.
 
+use super::strings::Search;
 use super::value::Value;
 use super::{Dialect, Lookups, agent, alert, functions, numbers, print, strings};
-use regex::bytes::Regex;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -45,7 +45,7 @@ pub(super) type PureFunction = fn(&[Value]) -> Result<Value, String>;
 pub(super) enum Run {
     Pure(PureFunction),
     /// Takes the first argument as a compiled regex.
-    Pattern(fn(&Regex, &[Value]) -> Result<Value, String>),
+    Pattern(fn(&Search<'_>, &[Value]) -> Result<Value, String>),
     /// `and`, `or`.
     Shortcut {
         stops_at: bool,

@@ -1,9 +1,11 @@
 //! String functions.
 
-use super::OUTPUT_BYTES_MAX;
 use super::functions::text;
 use super::numbers::int;
 use super::value::Value;
+use super::{OUTPUT_BYTES_MAX, WORK_MAX};
+use crate::TEXT_BYTES_MAX;
+use crate::exec::Bounds;
 use crate::regex::{self, Flags};
 use ::regex::bytes::{NoExpand, Regex, Replacer};
 use base64::Engine;
@@ -238,23 +240,57 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
     regex::compile(pattern, Flags::SEARCH).map_err(|error| error.to_string())
 }
 
-pub(super) fn count(regex: &Regex, args: Arguments<'_>) -> CallResult {
-    Ok(Value::Int(regex::matches_in(regex, text(&args[0])).count() as i64))
+/// Compiles a pattern that was not counted when the template was compiled.
+pub(super) fn check_and_compile(pattern: &str) -> Result<Regex, String> {
+    if pattern.len() > TEXT_BYTES_MAX || (pattern.contains('(') && regex::capturing_cost(pattern) > regex::COST_MAX) {
+        return Err("the pattern is too large".to_owned());
+    }
+    compile(pattern)
 }
 
-pub(super) fn regex_replace(regex: &Regex, args: Arguments<'_>) -> CallResult {
-    replace_matches(regex, text(&args[0]), text(&args[1]).as_bytes())
+/// A pattern at work. Finding all its matches can take quadratic time, so the bounds are checked after each.
+pub(super) struct Search<'a> {
+    pub(super) regex: &'a Regex,
+    pub(super) bounds: &'a dyn Bounds,
 }
 
-pub(super) fn regex_replace_literal(regex: &Regex, args: Arguments<'_>) -> CallResult {
-    replace_matches(regex, text(&args[0]), NoExpand(text(&args[1]).as_bytes()))
+impl Search<'_> {
+    fn check(&self) -> Result<(), String> {
+        self.bounds.check(0).map_err(|error| error.to_string())
+    }
 }
 
-fn replace_matches(regex: &Regex, whole: &str, mut by: impl Replacer) -> CallResult {
+pub(super) fn count(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
+    let mut count = 0;
+    for _ in regex::matches_in(search.regex, text(&args[0])) {
+        search.check()?;
+        count += 1;
+    }
+    Ok(Value::Int(count))
+}
+
+pub(super) fn regex_replace(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
+    let replacement = text(&args[1]);
+    replace_matches(search, text(&args[0]), replacement.as_bytes(), |len| regex::expansion_bytes_max(replacement, len))
+}
+
+pub(super) fn regex_replace_literal(search: &Search<'_>, args: Arguments<'_>) -> CallResult {
+    let replacement = text(&args[1]);
+    replace_matches(search, text(&args[0]), NoExpand(replacement.as_bytes()), |_| replacement.len())
+}
+
+/// `bytes_max` says how much may replace a match of some length.
+fn replace_matches(search: &Search<'_>, whole: &str, mut by: impl Replacer, bytes_max: impl Fn(usize) -> usize) -> CallResult {
     let mut out = Vec::new();
     let mut from = 0;
-    for found in regex::captures_in(regex, whole) {
+    let mut work = 0;
+    for found in regex::captures_in(search.regex, whole) {
+        search.check()?;
         let range = found.get(0).expect("the whole match is there").range();
+        work += bytes_max(range.len());
+        if work > WORK_MAX {
+            return Err("the replacements are too long".to_owned());
+        }
         out.extend_from_slice(&whole.as_bytes()[from..range.start]);
         by.replace_append(&found, &mut out);
         from = range.end;

@@ -183,6 +183,27 @@ fn no_template_runs_or_grows_without_end() {
     }
 }
 
+#[test]
+fn calls_are_refused_before_they_take_much_memory_or_stack() {
+    let many = " $x".repeat(300);
+    let nested = format!("{}{{{{template `a`}}}}{}", "{{range 1}}".repeat(90), "{{end}}".repeat(90));
+    for (source, want) in [
+        (format!("{{{{println{many}}}}}"), "too much text"),
+        (format!("{{{{printf ``{many}}}}}"), "too much text"),
+        (format!("{{{{define `a`}}}}{nested}{{{{end}}}}{{{{template `a`}}}}"), "nest too deeply"),
+        (format!("{{{{range 40000}}}}{{{{$y := and{many}}}}}{{{{end}}}}"), "too many steps"),
+        ("{{printf (repeat 9000 `%[1]s`) $x}}".to_owned(), "longer than"),
+        ("{{printf (repeat 9000 `%60000[1]d`) 1}}".to_owned(), "longer than"),
+        ("{{regexReplaceAll `.+` $x (repeat 9000 `$0`)}}".to_owned(), "replacements are too long"),
+        ("{{count (repeat 2000 `(a?)`) `a`}}".to_owned(), "pattern is too large"),
+        ("{{fromJson (repeat 100000 `{},`)}}".to_owned(), "too much text"),
+        ("{{range 99}}{{$x = now.Format $x}}{{end}}".to_owned(), "too much text"),
+    ] {
+        let error = render(&format!("{{{{$x := repeat 100000 `x`}}}}{source}")).map(|text| text.len()).unwrap_err();
+        assert!(error.contains(want), "{error:.300}");
+    }
+}
+
 mod properties {
     use super::*;
     use proptest::prelude::*;

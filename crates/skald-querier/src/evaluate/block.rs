@@ -9,7 +9,7 @@ use crate::request::stats::QueryStats;
 use crate::sources::fetch::{BlockRef, Pages};
 use crate::sources::unit::UnitRun;
 use skald_block::{Codec, Decoder, Extent, FormatError, FrameEntry, Projection, Text};
-use skald_logql::exec::{Batch, LineNeed, Lines, ReducedLines, Selection};
+use skald_logql::exec::{Batch, LineNeed, Lines, ReducedLines, Selection, Unbounded};
 use skald_model::{Column, Timestamp};
 use std::ops::Range;
 use std::sync::Arc;
@@ -244,7 +244,7 @@ impl OpenBlock {
             }
         };
         let (labels, timestamps) = (&self.runs[share.run].labels, &self.timestamps[share.rows.clone()]);
-        Batch { labels, timestamps, lines, reduced, columns: &self.columns, column_offset: share.rows.start }
+        Batch { labels, timestamps, lines, reduced, columns: &self.columns, column_offset: share.rows.start, bounds: &Unbounded }
     }
 
     /// Lines without their bytes, if their lengths were read.

@@ -5,12 +5,16 @@ use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::request::work::Work;
 use parking_lot::Mutex;
-use skald_logql::exec::{Batch, Selection, Stats};
+use skald_logql::exec::{Batch, Bounds, EvalError, Selection, Stats};
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Maximum rows and line bytes evaluated between cancellation checks.
 pub(super) const SLICE_ROWS: usize = 4096;
 pub(super) const SLICE_BYTES: usize = 128 << 10;
+
+/// How much a state may grow within a slice before it is charged.
+const UNCHARGED_BYTES: u64 = 64 << 10;
 
 pub(super) struct Lent<'a, S> {
     pub(super) state: S,
@@ -25,29 +29,71 @@ impl<S: Operator> Lent<'_, S> {
     pub(super) fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, QueryError> {
         let mut slices = slices(batch);
         if let [_] = slices[..] {
-            self.work.check()?;
-            return Ok(self.state.add(batch, selection, order)?);
+            return self.add_slice(batch, selection, order);
         }
         if self.state.is_backward() {
             slices.reverse();
         }
         let mut stats = Stats::default();
         for rows in slices {
-            self.work.check()?;
             let first = order.1 + rows.start as u64;
-            stats.add(self.state.add(&batch.slice(rows.clone()), &part(selection, &rows), (order.0, first))?);
+            stats.add(self.add_slice(&batch.slice(rows.clone()), &part(selection, &rows), (order.0, first))?);
         }
         Ok(stats)
+    }
+
+    fn add_slice(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, QueryError> {
+        self.work.check()?;
+        let meter =
+            Meter { work: self.work, held: self.held, counted: self.counted.into(), has_failed: false.into(), error: Mutex::default() };
+        let added = self.state.add(&Batch { bounds: &meter, ..*batch }, selection, order);
+        self.counted = meter.counted.into_inner();
+        match meter.error.into_inner() {
+            Some(error) => Err(error),
+            None => Ok(added?),
+        }
     }
 
     /// Charges the state's growth to the budget.
     pub(super) fn settle(&mut self) -> Result<(), QueryError> {
         let bytes = self.state.heap_bytes() as u64;
         let mut held = self.held.lock();
-        let all = held.bytes() + bytes - self.counted;
+        let all = (held.bytes() + bytes).saturating_sub(self.counted);
         held.resize(all)?;
         self.counted = bytes;
         Ok(())
+    }
+}
+
+/// The bounds of a slice: charges a state while it grows, and stops it when the query has ended.
+struct Meter<'a> {
+    work: &'a Work,
+    held: &'a Mutex<MemoryReservation>,
+    counted: AtomicU64,
+    has_failed: AtomicBool,
+    error: Mutex<Option<QueryError>>,
+}
+
+impl Meter<'_> {
+    fn charge(&self, bytes: u64) -> Result<(), QueryError> {
+        self.work.check()?;
+        let counted = self.counted.load(Ordering::Relaxed);
+        if bytes > counted + UNCHARGED_BYTES {
+            self.held.lock().grow(bytes - counted)?;
+            self.counted.store(bytes, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl Bounds for Meter<'_> {
+    fn check(&self, held_bytes: usize) -> Result<(), EvalError> {
+        if !self.has_failed.load(Ordering::Relaxed) {
+            let Err(error) = self.charge(held_bytes as u64) else { return Ok(()) };
+            *self.error.lock() = Some(error);
+            self.has_failed.store(true, Ordering::Relaxed);
+        }
+        Err(EvalError::Interrupted)
     }
 }
 

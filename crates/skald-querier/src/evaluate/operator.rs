@@ -14,7 +14,7 @@ pub(crate) trait Operator: Sized + Send + 'static {
     type Output;
 
     /// Takes the selected rows of a batch. `order` is the place of its source and of its first row there, which orders the entries that a
-    /// stream has at one time as they arrived.
+    /// stream has at one time as they arrived. A state that keeps what stages made calls [`Batch::charge`] after each entry.
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
 
     /// Takes the wanted rows that it can straight from the columns of their lines, deselects them, and returns their number. The others are

@@ -7,8 +7,8 @@ use crate::sources::unit::units;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection, Selector, Stats,
-    StreamPolicy,
+    Batch, Bounds, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection, Selector,
+    Stats, StreamPolicy,
 };
 use skald_logql::plan::{LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
@@ -120,17 +120,33 @@ impl Members {
     }
 }
 
+/// Reports the memory of one member together with that of the others.
+struct MemberBounds<'a> {
+    all: &'a dyn Bounds,
+    others: usize,
+}
+
+impl Bounds for MemberBounds<'_> {
+    fn check(&self, held_bytes: usize) -> Result<(), EvalError> {
+        self.all.check(self.others + held_bytes)
+    }
+}
+
 impl Operator for Members {
     type Output = Vec<Option<LeafState>>;
 
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
         let mut most = Stats::default();
+        let mut held = self.heap_bytes();
         for member in &mut self.0 {
             let Some(state) = member.as_mut().filter(|state| state.leaf().pipeline().stream_can_match(batch.labels)) else { continue };
-            match state.add_batch(batch, selection) {
+            let bounds = MemberBounds { all: batch.bounds, others: held - state.heap_bytes() };
+            match state.add_batch(&Batch { bounds: &bounds, ..*batch }, selection) {
                 Ok(stats) => most = std::cmp::max_by_key(most, stats, |stats| (stats.line_bytes, stats.rows)),
                 Err(_) => *member = None,
             }
+            held = bounds.others + member.as_ref().map_or(0, LeafState::heap_bytes);
+            batch.bounds.check(held)?;
         }
         Ok(most)
     }

@@ -2,6 +2,7 @@
 
 use crate::ast::{Expr, Stage};
 use crate::exec::{Batch, LineMatcher, Pipeline, Selection, StageRuns};
+use crate::regex::QueryScope;
 
 #[derive(Debug, Default)]
 pub struct LineFilters(Vec<LineMatcher>);
@@ -18,6 +19,7 @@ impl LineFilters {
     /// Parses [`Pipeline::line_filters_text`]. Filters that it cannot parse are ignored, because the caller filters again anyway.
     pub fn parse(text: &str) -> Self {
         let Ok(Expr::Log(log)) = crate::parse(&format!("{{a=\"b\"}} {text}")) else { return LineFilters::default() };
+        let _regexes = QueryScope::enter();
         let filters = log.stages.iter().map_while(|stage| if let Stage::LineFilter(filter) = stage { Some(filter) } else { None });
         LineFilters(filters.filter_map(|filter| LineMatcher::compile(filter).ok()).collect())
     }

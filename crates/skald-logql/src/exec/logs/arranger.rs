@@ -111,6 +111,7 @@ impl Arranger {
                 let kept = RankedEntry::new(rank, entry, &mut self.recent);
                 self.keep(position, Candidate { found: Match { entry: kept, stream: batch.labels.clone(), hash }, value });
             }
+            batch.charge(self.held_bytes)?;
             let is_done = is_sorted && self.horizon().is_some_and(|horizon| request.is_beyond(entry.timestamp, horizon));
             if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });

@@ -122,6 +122,7 @@ impl LogCollector {
         let stats = request.pipeline.run(batch, &selected, request.direction, &mut scratch, &mut |entry| {
             let rank = request.rank(entry.timestamp, stream, order.0, order.1 + entry.row as u64);
             self.offer(rank, entry);
+            batch.charge(self.held_bytes)?;
             // In a sorted batch, all remaining rows are beyond the horizon too.
             let done = sorted && self.horizon().is_some_and(|horizon| request.is_beyond(entry.timestamp, horizon));
             if done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

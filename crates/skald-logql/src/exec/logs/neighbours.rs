@@ -5,7 +5,6 @@ use super::log_result::{LogRequest, RankedEntry};
 use crate::exec::{Batch, LabelSet, Scratch, Selection, Stats};
 use skald_model::{Labels, Timestamp};
 use std::collections::HashMap;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 /// The memory of a neighbour apart from its entry: its hash, and the label that will mark it.
@@ -64,7 +63,7 @@ impl NeighbourCollector {
             let neighbour = Neighbour { entry: RankedEntry::new(rank, entry, recent), hash: batch.entry_hash(entry.row) };
             *held_bytes += NEIGHBOUR_BYTES + neighbour.entry.heap_bytes();
             found.push(neighbour);
-            ControlFlow::Continue(())
+            batch.charge(*held_bytes)
         });
         Stats { matched: 0, ..stats }
     }

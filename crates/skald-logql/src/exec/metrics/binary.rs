@@ -87,14 +87,25 @@ pub(crate) fn join(
     let swapped = matching.group == MatchGroup::Right;
     let (many, one) = if swapped { (right, left) } else { (left, right) };
     let (many_keys, one_keys) = if swapped { (right_keys, left_keys) } else { (left_keys, right_keys) };
-    let mut join =
-        Join { op, return_bool, matching, swapped, many: &many, one: &one, outputs: Interner::default(), pairs: FxHashMap::default() };
+    let mut join = Join {
+        op,
+        return_bool,
+        matching,
+        swapped,
+        many: &many,
+        one: &one,
+        outputs: Interner::default(),
+        pairs: FxHashMap::default(),
+        account,
+        copied_bytes: 0,
+    };
     let (mut steps, mut points) = (Vec::with_capacity(many.steps.len()), 0);
     for (many_points, one_points) in many.steps.iter().zip(&one.steps) {
         steps.push(join.step(many_points, one_points, &many_keys, &one_keys)?);
         points += steps.last().map_or(0, Vec::len);
         account.check(points * POINT_BYTES)?;
     }
+    account.sub(join.copied_bytes);
     Ok(StepVectors { series: join.outputs.sets, steps })
 }
 
@@ -112,6 +123,9 @@ struct Join<'a> {
     outputs: Interner,
     /// Maps each pair of input series to its output series.
     pairs: FxHashMap<(u32, u32), u32>,
+    account: &'a Account<'a>,
+    /// What `account` was charged for the labels of `group_left` and `group_right`, which repeat those of a series for each partner.
+    copied_bytes: usize,
 }
 
 impl Join<'_> {
@@ -129,7 +143,7 @@ impl Join<'_> {
             let Some((partner, other)) = partners.get(&key).copied() else { continue };
             let (left, right) = if self.swapped { (other, *value) } else { (*value, other) };
             let Some(result) = combine(self.op, self.return_bool, left, right, left) else { continue };
-            let output = self.output(*series, partner);
+            let output = self.output(*series, partner)?;
             if self.matching.group == MatchGroup::OneToOne {
                 if !used.insert(key) {
                     return Err(EvalError::Matching(MANY_TO_ONE));
@@ -142,9 +156,9 @@ impl Join<'_> {
         Ok(points)
     }
 
-    fn output(&mut self, many: u32, one: u32) -> u32 {
+    fn output(&mut self, many: u32, one: u32) -> Result<u32, EvalError> {
         if let Some(output) = self.pairs.get(&(many, one)) {
-            return *output;
+            return Ok(*output);
         }
         let labels = &self.many.series[many as usize];
         let labels = if self.matching.group == MatchGroup::OneToOne {
@@ -157,11 +171,13 @@ impl Join<'_> {
                     None => labels.remove(name),
                 }
             }
+            self.copied_bytes += labels.heap_bytes();
+            self.account.add(labels.heap_bytes())?;
             labels
         };
         let output = self.outputs.number(labels);
         self.pairs.insert((many, one), output);
-        output
+        Ok(output)
     }
 }
 

@@ -2,12 +2,18 @@ use crate::exec::error::EvalError;
 use std::cell::Cell;
 
 /// Limits the time and memory of a computation.
-pub trait Bounds {
+pub trait Bounds: Sync {
     /// Called every few thousand values with the computation's approximate memory use, excluding its input.
     ///
     /// # Errors
     /// [`EvalError::Interrupted`] if the computation must stop.
     fn check(&self, held_bytes: usize) -> Result<(), EvalError>;
+}
+
+impl std::fmt::Debug for dyn Bounds + '_ {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Bounds")
+    }
 }
 
 /// No limits.

@@ -20,6 +20,9 @@ use crate::exec::profile::{Profile, ProfileClock};
 use skald_model::TimeRange;
 use std::sync::Arc;
 
+/// Buffers of this size are enough for ordinary entries, and do not count as the memory of a state.
+const BUFFER_BYTES_FREE: usize = 4 << 10;
+
 /// One range aggregation of a metric query: what to read, and how its rows become series.
 #[derive(Debug)]
 pub struct RangeLeaf {
@@ -102,6 +105,8 @@ pub struct LeafState {
     pub(crate) failed: Option<Failure>,
     scratch: Scratch,
     key: Vec<u8>,
+    /// The size of all keys when its memory was last reported.
+    charged_key_bytes: usize,
     /// Heap memory owned by the elements of `samples`.
     pub(crate) nested: usize,
 }
@@ -132,6 +137,7 @@ impl LeafState {
             failed: None,
             scratch,
             key: Vec::new(),
+            charged_key_bytes: 0,
             nested: 0,
         }
     }
@@ -229,7 +235,9 @@ impl LeafState {
     /// Approximate memory use, in constant time.
     pub fn heap_bytes(&self) -> usize {
         let counts = self.rows.heap_bytes() + self.bytes.heap_bytes();
-        self.series.heap_bytes() + counts + self.samples.capacity() * size_of::<Samples>() + self.nested
+        let failure = self.failed.as_ref().map_or(0, |failed| failed.series.len());
+        let buffers = (self.scratch.heap_bytes() + self.key.capacity() + failure).saturating_sub(BUFFER_BYTES_FREE);
+        self.series.heap_bytes() + counts + self.samples.capacity() * size_of::<Samples>() + self.nested + buffers
     }
 
     /// Takes over another state's profile, but not its counts.

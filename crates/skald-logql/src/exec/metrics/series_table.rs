@@ -90,6 +90,10 @@ impl SeriesTable {
         &self.keys[start..self.ends[number]]
     }
 
+    pub(crate) fn key_bytes(&self) -> usize {
+        self.keys.len()
+    }
+
     /// Approximate memory use.
     pub(crate) fn heap_bytes(&self) -> usize {
         (self.slots.capacity() + self.unslotted.capacity()) * (size_of::<Slot>() + 1)

@@ -254,7 +254,8 @@ mod tests {
         let Ok(Plan::Metric(plan)) = planned else { panic!("a metric query") };
         let (leaf, first, second) = (&plan.leaves()[0], shape.replace('@', "17"), shape.replace('@', value));
         let mut scratch = Scratch::default();
-        let passed = leaf.pipeline.run_steps(0, Origin { line: first.as_bytes(), timestamp: 0 }, &mut scratch);
+        let passed =
+            leaf.pipeline.run_steps(0, Origin { line: first.as_bytes(), timestamp: 0, bounds: &crate::exec::Unbounded }, &mut scratch);
         let found = OpenLabels::new(leaf, &Labels::empty()).and_then(|open| {
             let mut stencils = Stencils::new(&open);
             stencils.learn(first.as_bytes(), passed.then_some(LEARNED), &scratch.row)?;

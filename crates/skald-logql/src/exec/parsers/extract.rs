@@ -5,6 +5,9 @@ use crate::exec::filters::label_filter::Verdict;
 use crate::exec::pipeline::Hints;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels};
 
+/// A longer name takes room even if the entry has it already. Nested keys can repeat it many times at no cost in the line.
+const FREE_NAME_BYTES: usize = 256;
+
 /// Whether a parser should continue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flow {
@@ -17,6 +20,12 @@ pub(crate) enum Flow {
 pub(crate) struct PutBuffers {
     name: Vec<u8>,
     value: Vec<u8>,
+}
+
+impl PutBuffers {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.name.capacity() + self.value.capacity()
+    }
 }
 
 type Listener<'a> = &'a mut dyn FnMut(&[u8], &[u8]);
@@ -107,10 +116,17 @@ impl<'a> Extractor<'a> {
     }
 
     fn put_named(&mut self, name: &[u8], value: &[u8]) -> Flow {
-        if !self.is_required(name) || self.row.was_parsed(name) {
+        if !self.is_required(name) {
             return Flow::Continue;
         }
+        if self.row.was_parsed(name) {
+            self.row.take_room(name.len().saturating_sub(FREE_NAME_BYTES));
+            return if self.row.is_full() { Flow::Stop } else { Flow::Continue };
+        }
         self.row.set_parsed(name, value);
+        if self.row.is_full() {
+            return Flow::Stop;
+        }
         self.missing -= 1;
         let early = self.hints.early.iter().find(|(filtered, _)| filtered.as_bytes() == name);
         // Filters on the error labels see the actual error, not the parsed value.
@@ -132,6 +148,9 @@ pub(crate) fn extract_paths(paths: &[(String, Vec<PathPart>)], line: &[u8], row:
         Some(_) => return row.set_error(JSON_ERROR, None),
     }
     for (at, (name, path)) in paths.iter().enumerate() {
+        if row.is_full() {
+            return;
+        }
         let mut value = std::mem::take(&mut buffers.value);
         value.clear();
         let found = json_path::value_at(line, path, &mut value);

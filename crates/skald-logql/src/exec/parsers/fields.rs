@@ -54,11 +54,13 @@ impl FieldReader {
 
     fn parse(&mut self, stream: &Labels, line: &[u8]) -> FieldParser {
         self.row.begin(stream);
+        self.row.make_room_for(line);
         let mut out = Extractor::new(&mut self.row, &self.hints, &mut self.put);
         if json::extract(line, &mut self.json, &mut out).is_ok() {
             return FieldParser::Json;
         }
         self.row.begin_next();
+        self.row.make_room_for(line);
         let mut out = Extractor::new(&mut self.row, &self.hints, &mut self.put);
         let options = LogfmtOptions { strict: false, keep_empty: false };
         // Non-strict parsing cannot fail.
@@ -69,9 +71,15 @@ impl FieldReader {
 
 /// Maps each label that `| json` extracts from a line to its key path.
 #[derive(Debug, Default)]
-pub struct JsonPaths(HashMap<Vec<u8>, Vec<String>>);
+pub struct JsonPaths {
+    paths: HashMap<Vec<u8>, Vec<String>>,
+    bytes: usize,
+}
 
 impl JsonPaths {
+    /// Paths repeat the keys around them, so they could be far larger than their line. Those beyond this size are left out.
+    const BYTES_MAX: usize = 8 << 20;
+
     /// Collects the paths in one pass. Empty if the line is not JSON.
     pub fn of(line: &[u8]) -> Self {
         let mut paths = JsonPaths::default();
@@ -84,13 +92,14 @@ impl JsonPaths {
 
     /// The path of the value that `| json` extracts as `name`.
     pub fn get(&self, name: &str) -> Option<&[String]> {
-        let base = || self.0.get(name.strip_suffix(crate::exec::row::EXTRACTED)?.as_bytes());
-        self.0.get(name.as_bytes()).or_else(base).map(Vec::as_slice)
+        let base = || self.paths.get(name.strip_suffix(crate::exec::row::EXTRACTED)?.as_bytes());
+        self.paths.get(name.as_bytes()).or_else(base).map(Vec::as_slice)
     }
 
     /// Adds the strings, numbers and booleans under `value`, which has the given `label` and `path`. The first path for a label wins.
     fn add(&mut self, value: &Value, label: &mut Vec<u8>, path: &mut Vec<String>) {
         match value {
+            _ if self.bytes > Self::BYTES_MAX => {}
             Value::Object(members) => members.iter().for_each(|(key, member)| {
                 let len = label.len();
                 json::push_path(label, key.as_bytes());
@@ -101,7 +110,8 @@ impl JsonPaths {
             }),
             Value::Array(_) | Value::Null => {}
             Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                self.0.entry(label.clone()).or_insert_with(|| path.clone());
+                self.bytes += label.len() + path.iter().map(|key| size_of::<String>() + key.len()).sum::<usize>();
+                self.paths.entry(label.clone()).or_insert_with(|| path.clone());
             }
         }
     }

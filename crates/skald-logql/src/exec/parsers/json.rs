@@ -37,6 +37,12 @@ pub(crate) struct JsonBuffers {
     leads: Leads,
 }
 
+impl JsonBuffers {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.path.capacity() + self.key.capacity() + self.value.capacity()
+    }
+}
+
 /// Passes the members of `line` to `out`. On a syntax error, the labels extracted so far are kept.
 pub(crate) fn extract(line: &[u8], buffers: &mut JsonBuffers, out: &mut Extractor<'_>) -> Result<(), &'static str> {
     buffers.path.clear();

@@ -29,6 +29,12 @@ pub(crate) struct LogfmtBuffers {
     leads: Leads,
 }
 
+impl LogfmtBuffers {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.key.capacity() + self.value.capacity()
+    }
+}
+
 /// One pair of a line.
 #[derive(Debug, PartialEq, Eq)]
 struct Pair<'a> {

@@ -86,6 +86,43 @@ fn patterns_that_explode_are_refused_or_stay_linear() {
     }
 }
 
+#[test]
+fn a_wide_line_keeps_the_rules_of_a_narrow_one() {
+    for width in (40..56).chain([20_000]) {
+        let line = (0..width).map(|at| format!("k{at}={at} ")).collect::<String>() + "k1=again job=own";
+        let stages = "| logfmt | drop k2 | label_format k3=k4, k5=`five` | logfmt | keep k1, k2, k3, k4, k5, k39, job_extracted";
+        let found = entries(stages, line.as_bytes(), Rewrites::ALL);
+        assert_eq!(found[0].0, r#"{job_extracted="own", k1="1", k3="4", k39="39", k5="five"}"#, "{width}");
+    }
+}
+
+#[test]
+fn labels_far_larger_than_their_line_are_an_error_of_the_entry() {
+    let long = "x".repeat(100_000);
+    let list = |item: &str| (0..100).map(|at| item.replace('N', &at.to_string())).collect::<Vec<_>>().join(",");
+    for (stages, line) in [
+        ("| json".to_owned(), format!(r#"{{"{long}":{{{}}}}}"#, list(r#""kN":1"#))),
+        ("| json".to_owned(), format!(r#"{{"{long}":{{{}}}}}"#, list(r#""k":N"#))),
+        (format!("| json {}", list("kN=`a`")), format!(r#"{{"a":"{long}"}}"#)),
+        (format!("| logfmt {}", list("kN=`a`")), format!("a={long}")),
+        (format!("| label_format {}", list("kN=`{{__line__}}`")), long.clone()),
+        (list("| pattern `<kN>`").replace(',', " "), long.clone()),
+    ] {
+        let error = label_of(&format!("{stages} | keep job"), line.as_bytes(), "__error__");
+        assert_eq!(error.as_deref(), Some("LabelLimitErr"), "{stages:.40}");
+    }
+    assert_eq!(label_of("| pattern `<a>` | keep job", long.repeat(60).as_bytes(), "__error__"), None);
+}
+
+#[test]
+fn thousands_of_groups_may_filter_but_not_capture() {
+    let groups = "(a?)".repeat(2000);
+    assert_eq!(entries(&format!("|~ `{groups}b`"), b"ab", Rewrites::ALL).len(), 1);
+    for query in [format!("{S} | regexp `(?P<x>b){groups}`"), format!("label_replace(vector(1), `a`, `b`, `c`, `{groups}`)")] {
+        assert!(crate::parse(&query).unwrap_err().message.contains("expression too large"));
+    }
+}
+
 /// Random sequences of line fragments.
 fn line_soup() -> impl Strategy<Value = Vec<u8>> {
     let pieces: Vec<&[u8]> = vec![

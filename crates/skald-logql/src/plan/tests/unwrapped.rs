@@ -1,5 +1,6 @@
 use super::metric_queries::{data, metric_plan, show, states};
 use super::*;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 fn parsed(query: &str) -> MetricExpr {
     match crate::parse(query).expect("parses") {
@@ -111,13 +112,13 @@ fn formats_that_nobody_looks_at_are_left_out() {
 /// Interrupts at a memory limit or after a number of checks.
 struct Limited {
     bytes: usize,
-    looks: std::cell::Cell<usize>,
+    looks: AtomicUsize,
 }
 
 impl crate::exec::Bounds for Limited {
     fn check(&self, held_bytes: usize) -> Result<(), EvalError> {
-        let left = self.looks.get().checked_sub(1).filter(|_| held_bytes <= self.bytes);
-        self.looks.set(left.ok_or(EvalError::Interrupted)?);
+        let left = self.looks.load(Relaxed).checked_sub(1).filter(|_| held_bytes <= self.bytes);
+        self.looks.store(left.ok_or(EvalError::Interrupted)?, Relaxed);
         Ok(())
     }
 }
@@ -135,7 +136,7 @@ fn an_evaluation_ends_wherever_it_is_interrupted() {
         let finish = |bytes: usize, looks: usize| {
             let limited = Limited { bytes, looks: looks.into() };
             let result = plan.finish_within(states(&plan, &data(), 1).expect("has states"), &limited);
-            (result.map(|result| show(&result)), looks - limited.looks.get())
+            (result.map(|result| show(&result)), looks - limited.looks.load(Relaxed))
         };
         let (whole, looks) = finish(usize::MAX, usize::MAX);
         assert!(whole.as_ref().is_ok_and(|text| !text.is_empty()) && looks > 10, "{query}: {looks} looks");

@@ -1,12 +1,13 @@
 use super::super::lent::{SLICE_BYTES, SLICE_ROWS, part, slices};
 use super::super::operator::Together;
 use super::*;
+use crate::evaluate::counting::MetricState;
 use crate::request::caller::QueryTags;
 use crate::request::work::tests::work;
 use crate::sources::unit::units;
 use crate::testing::{World, tenant};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{EvalError, Probe, Reduction, RequiredColumns, Selection, Stats};
+use skald_logql::exec::{EvalError, LeafState, Probe, Reduction, RequiredColumns, Selection, Stats};
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites};
 use skald_model::{RowsBuilder, TimeRange};
 use std::time::Duration;
@@ -89,6 +90,22 @@ fn a_job_ends_within_a_slice_once_nobody_waits() {
         assert!(matches!(ended, Err(QueryError::Cancelled)));
         assert_eq!(shared.states.lock()[0].1, SLICE_ROWS, "no further slice was begun");
     }
+}
+
+#[test]
+fn a_state_stops_at_the_entry_that_passes_the_budget() {
+    let lines: Vec<String> = (0..500).map(|at| at.to_string()).collect();
+    let entries: Vec<(i64, &str)> = (1..).zip(lines.iter().map(String::as_str)).collect();
+    let labels = skald_testkit::labels(&[("app", "a")]);
+    let rows = skald_testkit::rows(&entries);
+    let expr = skald_logql::parse("rate({app=`a`} | label_format x=`{{alignLeft 100000 __line__}}` [1m])").expect("valid");
+    let Ok(Plan::Metric(plan)) = skald_logql::plan::plan(&expr, &PlanParams::over(Timestamp(0), Timestamp(1000))) else {
+        panic!("it is a metric query")
+    };
+    let shared = shared_by(&work(1 << 20), move || MetricState(LeafState::new(plan.leaves()[0].clone())));
+    let ended = shared.with_state(None, |lent, _| lent.add(&Batch::new(&labels, &rows), &Selection::All, (0, 0)));
+    assert!(matches!(ended, Err(QueryError::Budget(_))));
+    assert!(shared.states.lock()[0].heap_bytes() < 3 << 20);
 }
 
 #[test]

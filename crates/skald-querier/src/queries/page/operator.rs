@@ -153,6 +153,7 @@ impl Operator for Paging {
                 *charged_bytes += page.insert(rank, rendered, request);
                 horizon = page.horizon;
             }
+            batch.charge(*charged_bytes)?;
             let is_past = is_sorted && horizon.is_some_and(|horizon| rank.0.at > horizon.0.at);
             if is_past { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         }))

@@ -97,7 +97,7 @@ impl Operator for History {
                 // The remaining rows are even older.
                 return ControlFlow::Break(());
             }
-            ControlFlow::Continue(())
+            batch.charge(self.bytes)
         });
         self.scratch = scratch;
         Ok(stats)

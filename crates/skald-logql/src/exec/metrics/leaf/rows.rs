@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 /// Maximum dictionary size for counting a whole span of rows at once.
 const TALLY_WORDS: usize = 16;
+const KEY_BYTES_PER_CHARGE: usize = 64 << 10;
 
 /// The outcome of running the stages on an entry.
 #[derive(Clone, Copy)]
@@ -37,7 +38,7 @@ impl LeafState {
     /// Counts the selected rows of a batch. Sorted timestamps are counted faster.
     ///
     /// # Errors
-    /// [`EvalError::TooManySeries`].
+    /// [`EvalError::TooManySeries`], or the error of the batch's bounds.
     pub fn add_batch(&mut self, batch: &Batch<'_>, selection: &Selection) -> Result<Stats, EvalError> {
         let leaf = Arc::clone(&self.leaf);
         let mut stats = leaf.pipeline.stats(batch, selection);
@@ -114,7 +115,7 @@ impl LeafState {
                 continue;
             }
             let word = ids[row] as usize;
-            let series = known(&mut by_word[word], || self.series_of_word(name, words[word]))?;
+            let series = known(&mut by_word[word], || self.series_of_word(batch, name, words[word]))?;
             self.add(series, span, 1, batch.lines.map_or(0, |lines| lines.line_len(row)) as u64);
         }
         Ok(selected.len(batch.len()) as u64)
@@ -135,7 +136,7 @@ impl LeafState {
                 for (word, text) in words.iter().enumerate() {
                     let rows = tallies[0][word] + tallies[1][word];
                     if rows > 0 {
-                        let series = known(&mut series[word], || self.series_of_word(name, text))?;
+                        let series = known(&mut series[word], || self.series_of_word(batch, name, text))?;
                         self.add(series, span, u64::from(rows), 0);
                     }
                 }
@@ -174,7 +175,7 @@ impl LeafState {
             let series = match keying {
                 SeriesKeying::Word { column, ids, words } => {
                     let word = ids[row] as usize;
-                    known(&mut by_word[word], || self.series_of_word(batch.columns[*column].name(), words[word]))?
+                    known(&mut by_word[word], || self.series_of_word(batch, batch.columns[*column].name(), words[word]))?
                 }
                 _ => known(&mut by_word[0], || self.current_series())?,
             };
@@ -185,12 +186,24 @@ impl LeafState {
     }
 
     /// The series of entries whose metadata `name` is `word`.
-    fn series_of_word(&mut self, name: &str, word: &[u8]) -> Result<usize, EvalError> {
+    fn series_of_word(&mut self, batch: &Batch<'_>, name: &str, word: &[u8]) -> Result<usize, EvalError> {
         self.scratch.row.begin_next();
         if !word.is_empty() {
             self.scratch.row.add_metadata(name, word);
         }
-        self.current_series()
+        let series = self.current_series()?;
+        self.charge_keys(batch)?;
+        Ok(series)
+    }
+
+    /// Reports its memory if the keys of its series have grown much. Only they can be far larger than the rows.
+    #[inline]
+    fn charge_keys(&mut self, batch: &Batch<'_>) -> Result<(), EvalError> {
+        if self.series.key_bytes() < self.charged_key_bytes + KEY_BYTES_PER_CHARGE {
+            return Ok(());
+        }
+        self.charged_key_bytes = self.series.key_bytes();
+        batch.bounds.check(self.heap_bytes())
     }
 
     /// Runs the steps from `first` on over each row.
@@ -229,13 +242,19 @@ impl LeafState {
                 } else {
                     self.scratch.row.begin_next();
                     self.scratch.row.add_row_metadata(batch, &columns, row);
-                    *fate = self.fate(&leaf, first, Origin { line, timestamp: batch.timestamps[row] }, &mut stream_series)?;
+                    *fate = self.fate(
+                        &leaf,
+                        first,
+                        Origin { line, timestamp: batch.timestamps[row], bounds: batch.bounds },
+                        &mut stream_series,
+                    )?;
                     match (&mut stencils, *fate) {
                         (Some(stencils), EntryOutcome::Counted(counted)) => stencils.learn(line, Some(counted), &self.scratch.row),
                         (Some(stencils), EntryOutcome::Dropped) => stencils.learn(line, None, &self.scratch.row),
                         _ => None,
                     };
                 }
+                self.charge_keys(batch)?;
             }
             matched += u64::from(!matches!(fate, EntryOutcome::Dropped));
             match (*fate, leaf.value) {
