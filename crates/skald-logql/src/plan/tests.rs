@@ -4,6 +4,7 @@ use crate::exec::*;
 use skald_model::{Column, ErrorKind, Labels, Rows, RowsBuilder};
 use std::sync::Arc;
 
+mod caseless;
 mod hostile;
 mod log_queries;
 mod long_queries;

@@ -30,6 +30,11 @@ pub(crate) enum Piece {
 }
 
 impl Piece {
+    fn literal(text: String, fold: bool, exact: bool) -> Self {
+        let has_case = |c: char| c.to_lowercase().ne([c]) || c.to_uppercase().ne([c]);
+        Piece::Literal { fold: fold && text.chars().any(has_case), text, exact }
+    }
+
     pub(super) fn text_len(&self) -> usize {
         match self {
             Piece::NonEmpty => 0,
@@ -127,9 +132,9 @@ fn lower(ast: &Ast, flags: &mut Flags) -> Option<Node> {
     })
 }
 
+/// Digits and spaces take the flag too, so that `(?i)` does not cut a text into several literals.
 fn one(c: char, fold: bool) -> Node {
-    let has_case = c.to_lowercase().ne([c]) || c.to_uppercase().ne([c]);
-    Node::Literal { text: vec![c], fold: fold && has_case }
+    Node::Literal { text: vec![c], fold }
 }
 
 /// A class of one character, or of one letter in both cases, is a literal.
@@ -249,7 +254,7 @@ fn simple(node: &Node) -> Option<Simple> {
     Some(match node {
         Node::Empty | Node::AnyStar => Simple::Anything,
         Node::AnyPlus => Simple::Any(vec![Piece::NonEmpty]),
-        Node::Literal { text, fold } => Simple::Any(vec![Piece::Literal { text: text.iter().collect(), fold: *fold, exact: true }]),
+        Node::Literal { text, fold } => Simple::Any(vec![Piece::literal(text.iter().collect(), *fold, true)]),
         Node::Concat(parts) => Simple::Any(concat_pieces(parts)?),
         Node::Alternate(branches) => {
             let mut pieces = Vec::new();
@@ -287,7 +292,7 @@ fn concat_pieces(parts: &[Node]) -> Option<Vec<Piece>> {
     }
     let (text, fold) = literal?;
     if pieces.is_empty() {
-        pieces.push(Piece::Literal { text: text.iter().collect(), fold, exact: false });
+        pieces.push(Piece::literal(text.iter().collect(), fold, false));
     }
     Some(pieces)
 }
@@ -296,7 +301,7 @@ fn extend_prefix(prefix: &[char], fold: bool, branch: &Node, pieces: &mut Vec<Pi
     let mut whole = |text: &[char]| {
         let text: String = prefix.iter().chain(text).collect();
         *room = room.checked_sub(text.len())?;
-        Some(Piece::Literal { text, fold, exact: false })
+        Some(Piece::literal(text, fold, false))
     };
     match branch {
         Node::Empty | Node::AnyStar => pieces.push(whole(&[])?),

@@ -254,7 +254,7 @@ impl TextTest {
             Some(Simple::Anything) => return Ok(TextTest::Anything),
             Some(Simple::Any(pieces)) => pieces,
         };
-        pieces.into_iter().map(PieceTest::new).collect::<Result<_, _>>().map(TextTest::Any)
+        PieceTest::of_all(pieces).map(TextTest::Any)
     }
 
     /// Maps each alternative to a string with `text`. `None` if any of them yields `None` or an empty string.
@@ -280,14 +280,29 @@ impl TextTest {
 }
 
 impl PieceTest {
-    fn new(piece: Piece) -> Result<Self, String> {
-        Ok(match piece {
-            Piece::NonEmpty => PieceTest::NonEmpty,
-            Piece::Literal { text, fold: false, exact: true } => PieceTest::Equal(text),
-            Piece::Literal { text, fold: false, exact: false } => PieceTest::Holds(Box::new(memmem::Finder::new(&text).into_owned())),
-            Piece::Literal { text, fold: true, exact: true } => PieceTest::Folded(pattern::compile_anchored(&folded_pattern(&text))?),
-            Piece::Literal { text, fold: true, exact: false } => PieceTest::Folded(pattern::compile(&folded_pattern(&text))?),
-        })
+    /// Texts that ignore case share two regular expressions, since there may be thousands.
+    fn of_all(pieces: Vec<Piece>) -> Result<Vec<Self>, String> {
+        let mut tests = Vec::new();
+        let mut whole = Vec::new();
+        let mut anywhere = Vec::new();
+        for piece in pieces {
+            match piece {
+                Piece::NonEmpty => tests.push(PieceTest::NonEmpty),
+                Piece::Literal { text, fold: false, exact: true } => tests.push(PieceTest::Equal(text)),
+                Piece::Literal { text, fold: false, exact: false } => {
+                    tests.push(PieceTest::Holds(Box::new(memmem::Finder::new(&text).into_owned())));
+                }
+                Piece::Literal { text, fold: true, exact: true } => whole.push(folded_pattern(&text)),
+                Piece::Literal { text, fold: true, exact: false } => anywhere.push(folded_pattern(&text)),
+            }
+        }
+        if !whole.is_empty() {
+            tests.push(PieceTest::Folded(pattern::compile_anchored(&whole.join("|"))?));
+        }
+        if !anywhere.is_empty() {
+            tests.push(PieceTest::Folded(pattern::compile(&anywhere.join("|"))?));
+        }
+        Ok(tests)
     }
 
     fn matches(&self, value: &[u8]) -> bool {

@@ -263,7 +263,7 @@ pub(crate) fn folded_pattern(text: &str) -> String {
 
 fn folded_class(c: char) -> String {
     let lower = lower(c);
-    let mut class = ClassUnicode::new([ClassUnicodeRange::new(lower, lower)]);
+    let mut class = ClassUnicode::new([ClassUnicodeRange::new(lower, lower), ClassUnicodeRange::new(c, c)]);
     if class.try_case_fold_simple().is_err() {
         return regex::escape(&lower.to_string());
     }

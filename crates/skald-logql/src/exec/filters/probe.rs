@@ -1,4 +1,5 @@
 use crate::exec::FieldParser;
+use crate::regex::{self, Flags};
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 /// A necessary condition for an entry to match, in a form that block filters can test.
@@ -140,7 +141,7 @@ impl std::fmt::Display for Probe {
 
 /// The literals that every match of `pattern` must contain. `pattern` must be valid.
 pub(crate) fn required(pattern: &str) -> Probe {
-    let parsed = regex_syntax::ParserBuilder::new().utf8(false).build().parse(pattern);
+    let parsed = regex::parse(pattern, Flags::SEARCH);
     parsed.map_or(Probe::ANYTHING, |hir| of_hir(&hir))
 }
 

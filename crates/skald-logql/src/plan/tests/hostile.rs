@@ -8,7 +8,7 @@ use proptest::prelude::*;
 const S: &str = "{job=\"web\"}";
 
 /// The labels and line that `stages` produce from `line`.
-fn entries(stages: &str, line: &[u8], rewrites: Rewrites) -> Vec<(String, Vec<u8>)> {
+pub(super) fn entries(stages: &str, line: &[u8], rewrites: Rewrites) -> Vec<(String, Vec<u8>)> {
     let mut builder = RowsBuilder::default();
     builder.push(Timestamp::from_secs(1), line);
     let streams = [(labels(&[("job", "web")]), builder.finish())];

@@ -138,6 +138,32 @@ async fn answers_about_a_fleet_from_columns_from_text_and_from_memory_are_equal(
     assert!(3 * with_results > asked, "{with_results} of {asked} queries found something");
 }
 
+#[tokio::test]
+async fn ignoring_case_loses_no_stored_line() {
+    for seed in 0..u64::from(skald_testkit::property(9).cases) {
+        let random = SeededRandom::new(seed);
+        let lines: Vec<String> = skald_testkit::fleet::service_entries(seed, 120).into_iter().map(|entry| entry.line).collect();
+        let streams = [(labels(&[("app", "Shop 1")]), rows(&lines, None))];
+        let options = |version| Some(WriterOptions { block_bytes: 10_000, ..WriterOptions::quick(version) });
+        let worlds = [None, options(FormatVersion::V3), options(FormatVersion::V4)].map(|options| world(&streams, options));
+        worlds[2].index(&tenant("fake"));
+        for _ in 0..4 {
+            let line = &lines[random.below(120) as usize];
+            let text: String =
+                line.chars().skip(random.below(line.len() as u64 / 2 + 1) as usize).take(3 + random.below(40) as usize).collect();
+            let text = text.to_ascii_uppercase();
+            let want = lines.iter().filter(|line| line.to_ascii_uppercase().contains(&text)).count().to_string();
+            let pattern = format!(r"(?i).*\Q{text}\E.*");
+            for stages in [format!("|~ {pattern:?}"), format!("| pattern `<a>` | a=~{pattern:?}")] {
+                let query = format!("sum(count_over_time({{app=~`(?i)shop 1`}} {stages} [1h]))");
+                for world in &worlds {
+                    assert_eq!(ask(world, &query, "backward").await["result"][0]["values"][2][1], want, "seed {seed}: {query}");
+                }
+            }
+        }
+    }
+}
+
 /// A pattern that `line` fits, with delimiters that are taken from it.
 fn pattern_for(line: &str, random: &SeededRandom) -> String {
     let (mut rest, mut pattern): (Vec<char>, _) = (line.chars().filter(|char| !matches!(char, '<' | '>')).collect(), String::new());
