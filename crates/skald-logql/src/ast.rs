@@ -1,5 +1,6 @@
 //! The LogQL syntax tree. Built by [`crate::parse()`]; `Display` prints Loki's canonical form.
 
+use crate::units::LongNumber;
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -189,6 +190,8 @@ pub enum LabelFilter {
         name: String,
         op: CompareOp,
         value: f64,
+        /// The number as written, if `value` may be rounded.
+        exact: Option<LongNumber>,
     },
     /// Comparison as a Go duration; the right side in nanoseconds, possibly negative.
     Duration {

@@ -186,7 +186,8 @@ impl Display for LabelFilter {
                 write!(f, "{name}=~`{value}`")
             }
             Self::Text(matcher) => matcher.fmt(f),
-            Self::Number { name, op, value } => write!(f, "{name}{}{}", op.name(), format_fixed(*value)),
+            Self::Number { name, op, exact: Some(exact), .. } => write!(f, "{name}{}{exact}", op.name()),
+            Self::Number { name, op, value, exact: None } => write!(f, "{name}{}{}", op.name(), format_fixed(*value)),
             Self::Duration { name, op, nanos } => write!(f, "{name}{}{}", op.name(), format_go_duration(*nanos)),
             Self::Bytes { name, op, bytes } => write!(f, "{name}{}{}", op.name(), format_size(*bytes)),
             Self::Ip { name, negated, pattern } => {

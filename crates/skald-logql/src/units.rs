@@ -4,11 +4,13 @@ mod duration;
 mod float;
 mod short;
 mod size;
+mod whole;
 
 pub use duration::{DurationError, GoDurationError, format_duration, format_go_duration, parse_duration, parse_go_duration};
 pub use float::{ParseFloatError, format_fixed, format_float, parse_float};
 pub(crate) use short::{short_duration, short_float};
 pub use size::{ParseSizeError, format_size, parse_size};
+pub use whole::LongNumber;
 
 /// A text in double quotes, as errors show it.
 fn quoted(text: &str) -> String {

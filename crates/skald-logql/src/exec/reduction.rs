@@ -104,7 +104,8 @@ impl FieldUse {
     }
 }
 
-/// Whether some number within `range` compares to `value` as `op` says.
+/// Whether some number within `range` compares to `value` as `op` says. Blocks have bounds only for numbers of up to 15 digits,
+/// so it does not matter that a longer `value` is rounded.
 pub(super) fn admits(range: &RangeInclusive<f64>, op: CompareOp, value: f64) -> bool {
     let (min, max) = (*range.start(), *range.end());
     match op {

@@ -29,7 +29,7 @@ impl RowChoice {
         }
         let leading = parts.steps.iter().map_while(|step| if let Step::Filter(condition) = step { Some(condition) } else { None });
         for condition in leading.filter(|_| parts.skips_blocks).flat_map(Condition::conjuncts) {
-            if let Condition::One { name, test: Test::Number { op, value } } = condition
+            if let Condition::One { name, test: Test::Number { op, value, .. } } = condition
                 && is_plain_name(name)
             {
                 choice.comparisons.push((name.clone(), *op, *value));

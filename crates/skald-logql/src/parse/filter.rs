@@ -5,7 +5,7 @@ use super::parser::Parser;
 use super::token::{Token, TokenKind};
 use super::{FILTER_DEPTH_MAX, ParseError};
 use crate::ast::{CompareOp, LabelFilter, Matcher};
-use crate::units::parse_float;
+use crate::units::{LongNumber, parse_float};
 
 /// A condition and how deep it nests.
 struct Filter {
@@ -95,19 +95,31 @@ impl Parser<'_> {
                 self.take()?;
                 Ok(LabelFilter::Bytes { name, op, bytes })
             }
-            TokenKind::Number | TokenKind::Word("+" | "-") => Ok(LabelFilter::Number { name, op, value: self.signed_number()? }),
+            TokenKind::Number | TokenKind::Word("+" | "-") => {
+                let is_negative = self.sign()?;
+                let sign = if is_negative { "-" } else { "" };
+                let exact = LongNumber::parse(&format!("{sign}{}", self.peek_two()?.0));
+                let value = self.number()?;
+                Ok(LabelFilter::Number { name, op, value: if is_negative { -value } else { value }, exact })
+            }
             _ => self.unexpected(&[]),
         }
     }
 
     /// A number with an optional sign.
     pub fn signed_number(&mut self) -> Result<f64, ParseError> {
+        let negative = self.sign()?;
+        let value = self.number()?;
+        Ok(if negative { -value } else { value })
+    }
+
+    /// Takes a sign if there is one, and returns whether it is a minus.
+    fn sign(&mut self) -> Result<bool, ParseError> {
         let negative = self.at("-")?;
         if negative || self.at("+")? {
             self.take()?;
         }
-        let value = self.number()?;
-        Ok(if negative { -value } else { value })
+        Ok(negative)
     }
 
     pub fn number(&mut self) -> Result<f64, ParseError> {

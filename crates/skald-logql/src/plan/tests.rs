@@ -76,7 +76,7 @@ fn equals(name: &str, value: &str) -> Stage {
 }
 
 fn number(name: &str, op: CompareOp, value: f64) -> LabelFilter {
-    LabelFilter::Number { name: name.to_owned(), op, value }
+    LabelFilter::Number { name: name.to_owned(), op, value, exact: None }
 }
 
 fn name(name: &str) -> NamedOrMatcher {

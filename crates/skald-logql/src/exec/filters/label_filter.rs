@@ -6,7 +6,7 @@ use crate::exec::batch::text;
 use crate::exec::pattern;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels, names_error};
 use crate::regex::{Piece, Simple, simplify};
-use crate::units;
+use crate::units::{self, LongNumber};
 use memchr::memmem;
 use regex::bytes::Regex;
 
@@ -25,7 +25,7 @@ pub(crate) enum Condition {
 #[derive(Debug)]
 pub(crate) enum Test {
     Text { negated: bool, text: TextTest },
-    Number { op: CompareOp, value: f64 },
+    Number { op: CompareOp, value: f64, exact: Option<LongNumber> },
     Duration { op: CompareOp, nanos: i64 },
     Bytes { op: CompareOp, bytes: u64 },
     Ip { negated: bool, pattern: IpPattern },
@@ -87,7 +87,7 @@ impl Condition {
             LabelFilter::And(a, b) => pair(a, b).map(|(a, b)| Condition::And(a, b)),
             LabelFilter::Or(a, b) => pair(a, b).map(|(a, b)| Condition::Or(a, b)),
             LabelFilter::Text(matcher) => one(&matcher.name, Test::text(matcher).map_err(ConditionError::Regex)?),
-            LabelFilter::Number { name, op, value } => one(name, Test::Number { op: *op, value: *value }),
+            LabelFilter::Number { name, op, value, exact } => one(name, Test::Number { op: *op, value: *value, exact: exact.clone() }),
             LabelFilter::Duration { name, op, nanos } => one(name, Test::Duration { op: *op, nanos: *nanos }),
             LabelFilter::Bytes { name, op, bytes } => one(name, Test::Bytes { op: *op, bytes: *bytes }),
             LabelFilter::Ip { name, negated, pattern } => {
@@ -195,8 +195,15 @@ impl Test {
     pub(crate) fn check(&self, value: &[u8]) -> Verdict {
         let passed = match self {
             Test::Text { negated, text } => Ok(text.matches(value) != *negated),
-            Test::Number { op, value: right } => {
+            Test::Number { op, value: right, exact } => {
                 let left = units::short_float(value).map_or_else(|| units::parse_float(&text(value)), Ok);
+                // Rounding keeps the order, so only numbers that are equal as floats need their digits.
+                if let Some(exact) = exact
+                    && left.as_ref().is_ok_and(|left| left == right)
+                    && let Some(left) = LongNumber::parse(&text(value))
+                {
+                    return if compare(*op, &left, exact) { Verdict::Pass } else { Verdict::Fail };
+                }
                 left.map(|left| compare(*op, left, *right)).map_err(|e| e.to_string())
             }
             Test::Duration { op, nanos } => {
@@ -402,7 +409,7 @@ mod tests {
 
     #[test]
     fn typed_tests_convert_or_say_why_not() {
-        let number = Test::Number { op: CompareOp::Greater, value: 4.0 };
+        let number = Test::Number { op: CompareOp::Greater, value: 4.0, exact: None };
         assert_eq!((number.check(b"5"), number.check(b"NaN")), (Verdict::Pass, Verdict::Fail));
         assert_eq!(number.check(b"x"), Verdict::Error("strconv.ParseFloat: parsing \"x\": invalid syntax".to_owned()));
         let size = Test::Bytes { op: CompareOp::Equal, bytes: 5120 };

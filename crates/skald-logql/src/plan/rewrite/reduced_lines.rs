@@ -75,7 +75,7 @@ fn comparisons(steps: &[Step]) -> Vec<Comparison> {
     };
     let filters = steps.map_while(|step| if let Step::Filter(condition) = step { Some(condition) } else { None });
     let comparison = |condition: &Condition| match condition {
-        Condition::One { name, test: Test::Number { op, value } } if is_plain_name(name) => {
+        Condition::One { name, test: Test::Number { op, value, .. } } if is_plain_name(name) => {
             Some(Comparison { parser, name: name.clone(), op: *op, value: *value })
         }
         _ => None,

@@ -228,6 +228,18 @@ proptest! {
     #![proptest_config(skald_testkit::property(300))]
 
     #[test]
+    fn whole_numbers_compare_and_print_exactly(wide in any::<i128>(), shift in 1..90, apart in -2..3_i128) {
+        let right: i128 = wide >> shift;
+        let left = right + apart;
+        for (op, want) in [("==", apart == 0), ("!=", apart != 0), ("<", apart < 0), ("<=", apart <= 0), (">", apart > 0), (">=", apart >= 0)] {
+            let stages = format!("| logfmt | id{op}{right}");
+            prop_assert_eq!(entries(&stages, format!("id={left}").as_bytes(), Rewrites::ALL).len(), usize::from(want), "{}", stages);
+            let query = format!("{S} {stages}");
+            prop_assert_eq!(crate::parse(&query).unwrap().to_string(), query);
+        }
+    }
+
+    #[test]
     fn no_line_breaks_a_stage(line in line_soup()) {
         for stages in STAGES {
             prop_assert_eq!(entries(stages, &line, Rewrites::ALL), entries(stages, &line, Rewrites::NONE), "{}", stages);

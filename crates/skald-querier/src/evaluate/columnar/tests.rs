@@ -164,6 +164,26 @@ async fn ignoring_case_loses_no_stored_line() {
     }
 }
 
+#[tokio::test]
+async fn long_ids_compare_exactly_in_stored_fields_and_metadata() {
+    // The first ones cross from 15 digits, which have bounds, to 16.
+    for id in [1_000_000_000_000_000_i64, 1 << 53, 1_763_556_497_161_513_791, -1_763_556_497_161_513_791] {
+        let mut rows = RowsBuilder::default();
+        for apart in -100..100 {
+            rows.push(Timestamp(10_000_000_000 + apart), format!(r#"{{"id":{}}}"#, id + apart).as_bytes());
+            rows.set_metadata("span", (id + apart).to_string().as_bytes(), false);
+        }
+        let world =
+            world(&[(labels(&[("app", "a")]), rows.finish())], Some(WriterOptions { block_bytes: 4000, ..WriterOptions::default() }));
+        for (op, want) in [("=", "1"), ("!=", "199"), ("<", "100"), ("<=", "101"), (">", "99"), (">=", "100")] {
+            for stages in ["json | id", "span"] {
+                let query = format!("sum(count_over_time({{app=`a`}} | {stages} {op} {id} [1m]))");
+                assert_eq!(ask(&world, &query, "backward").await["result"][0]["values"][0][1], want, "{query}");
+            }
+        }
+    }
+}
+
 /// A pattern that `line` fits, with delimiters that are taken from it.
 fn pattern_for(line: &str, random: &SeededRandom) -> String {
     let (mut rest, mut pattern): (Vec<char>, _) = (line.chars().filter(|char| !matches!(char, '<' | '>')).collect(), String::new());
