@@ -7,6 +7,7 @@ use super::{REVOKED, Refused, STOPPING};
 use crate::queries::querier::Querier;
 use crate::queries::tail::{Form, TailRequest};
 use crate::request::caller::Caller;
+use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::params::Params;
 use skald_runtime::tenancy::TenancyError;
@@ -48,6 +49,7 @@ fn tail_request(querier: &Querier, caller: &Caller, params: &Params, form: Form)
     let (start, end) = params.bounds(querier.now())?;
     caller.work().record().asked("tail", params.get("query"), (start, end), None);
     let expr = skald_logql::parse(params.get("query")).map_err(QueryError::from)?;
+    checks::blocked(&expr, params.get("query"), caller)?;
     Ok(TailRequest { expr, start, limit: params.limit()?, delay: params.delay_for()?, form })
 }
 

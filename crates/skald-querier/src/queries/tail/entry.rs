@@ -4,12 +4,34 @@ use crate::queries::encode;
 use crate::queries::page::{self, Shape};
 use crate::request::cursor::Cursor;
 use skald_deletes::{Deletion, undeleted};
-use skald_logql::exec::{Batch, Category, Entry, LabelSet, LogEntry, LogStream, Scratch};
+use skald_logql::exec::{Batch, Bounds, Category, Entry, LabelSet, LogEntry, LogStream, Scratch};
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::StreamRows;
 use skald_model::{Labels, Timestamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+
+/// Stages can make entries far larger than their rows, so rendering pauses after this many bytes.
+const PORTION_BYTES: usize = 1 << 20;
+/// Rows that are filtered at once. After a pause, the rest of them are filtered again.
+const SLICE_ROWS: usize = 1024;
+
+/// Rows that arrived together, and how far they are rendered.
+pub(crate) struct PendingRows {
+    streams: Vec<StreamRows>,
+    stream: usize,
+    row: usize,
+}
+
+impl PendingRows {
+    pub(crate) fn new(streams: Vec<StreamRows>) -> Self {
+        PendingRows { streams, stream: 0, row: 0 }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stream == self.streams.len()
+    }
+}
 
 /// An entry on its way to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,16 +74,32 @@ pub(crate) struct Renderer {
 }
 
 impl Renderer {
-    /// The entries among `rows` that pass the stages and are not deleted.
-    pub(crate) fn render(&self, rows: &[StreamRows], deletions: &[Arc<Deletion>]) -> Vec<TailEntry> {
-        let (mut scratch, mut out) = (Scratch::default(), Vec::new());
-        for StreamRows { labels, rows } in rows {
-            let batch = Batch::new(labels, rows);
+    /// Takes the next portion of the entries that pass the stages and are not deleted. It is incomplete if `bounds` have failed.
+    pub(crate) fn render(&self, pending: &mut PendingRows, deletions: &[Arc<Deletion>], bounds: &dyn Bounds) -> Vec<TailEntry> {
+        let mut scratch = Scratch::default();
+        let mut out = Vec::new();
+        let mut bytes = 0;
+        while bytes < PORTION_BYTES
+            && let Some(StreamRows { labels, rows }) = pending.streams.get(pending.stream)
+        {
+            let batch = Batch { bounds, ..Batch::new(labels, rows) }.slice(pending.row..rows.len().min(pending.row + SLICE_ROWS));
             let selection = undeleted(deletions, &batch, &mut scratch);
+            let mut taken = batch.len();
             self.plan.pipeline().run(&batch, &selection, Direction::Forward, &mut scratch, &mut |entry| {
-                out.push(self.entry(&batch, entry));
-                ControlFlow::Continue(())
+                let rendered = self.entry(&batch, entry);
+                bytes += rendered.heap_bytes();
+                out.push(rendered);
+                if bytes < PORTION_BYTES {
+                    return ControlFlow::Continue(());
+                }
+                taken = entry.row + 1;
+                ControlFlow::Break(())
             });
+            pending.row += taken;
+            if pending.row == rows.len() {
+                pending.stream += 1;
+                pending.row = 0;
+            }
         }
         out
     }
@@ -108,6 +146,7 @@ pub(super) fn renderer(query: &str, form: Form) -> Renderer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use skald_logql::exec::Unbounded;
     use skald_model::{Rows, RowsBuilder};
 
     fn tail_rows(rows: Rows) -> Vec<StreamRows> {
@@ -124,8 +163,11 @@ mod tests {
     #[track_caller]
     fn check(query: &str, form: Form, want: &[&str]) {
         let rows = tail_rows(with_metadata("n=1 <b>", &[("trace", "t", false)]));
-        let found: Vec<String> =
-            renderer(query, form).render(&rows, &[]).iter().map(|e| String::from_utf8_lossy(&e.json).into_owned()).collect();
+        let found: Vec<String> = renderer(query, form)
+            .render(&mut PendingRows::new(rows.to_vec()), &[], &Unbounded)
+            .iter()
+            .map(|e| String::from_utf8_lossy(&e.json).into_owned())
+            .collect();
         assert_eq!(found, want);
     }
 
@@ -150,8 +192,25 @@ mod tests {
     }
 
     #[test]
+    fn lengthened_entries_come_in_small_portions_and_each_once() {
+        let entries: Vec<(i64, &str)> = (0..2500).map(|at| (at, "x")).collect();
+        let stream = |entries| StreamRows::new(skald_testkit::labels(&[("app", "a")]), skald_testkit::rows(entries));
+        let mut pending = PendingRows::new(vec![stream(&entries[..2000]), stream(&entries[2000..])]);
+        let renderer = renderer("{app=`a`} | line_format `{{repeat 800 __line__}}`", Form::Merged);
+        let mut times = Vec::new();
+        while !pending.is_empty() {
+            let portion = renderer.render(&mut pending, &[], &Unbounded);
+            assert!(portion.iter().skip(2).map(TailEntry::heap_bytes).sum::<usize>() < PORTION_BYTES);
+            times.extend(portion.iter().map(|entry| entry.at.0));
+        }
+        assert!(times.into_iter().eq(0..2500));
+    }
+
+    #[test]
     fn the_identity_is_that_of_the_pushed_entry_whatever_the_query_makes_of_it() {
-        let id = |query: &str, rows: Rows| renderer(query, Form::Merged).render(&tail_rows(rows), &[])[0].id;
+        let id = |query: &str, rows: Rows| {
+            renderer(query, Form::Merged).render(&mut PendingRows::new(tail_rows(rows).to_vec()), &[], &Unbounded)[0].id
+        };
         let (all, formatted) = ("{app=\"a\"}", "{app=\"a\"} | line_format \"same\"");
         let first = id(all, with_metadata("one", &[("a", "1", false), ("b", "2", false)]));
         assert_eq!(first, id(formatted, with_metadata("one", &[("b", "2", false), ("a", "1", false)])));

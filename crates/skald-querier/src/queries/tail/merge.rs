@@ -108,6 +108,11 @@ impl Merger {
         self.held_bytes = self.held.iter().map(|Reverse(held)| held.entry.heap_bytes()).sum();
     }
 
+    /// The memory of the buffered entries.
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
     /// The next release deadline.
     pub(super) fn next_due(&self) -> Option<Duration> {
         self.due.front().filter(|_| !self.held.is_empty()).map(|(at, _)| *at)

@@ -115,6 +115,11 @@ impl Outbox {
         self.state.lock().history > 0
     }
 
+    /// The memory of the queued messages.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.state.lock().messages.iter().map(|message| message.streams.len()).sum()
+    }
+
     /// Queues entries. If the queue is full, waits briefly for the client and then drops them.
     pub(crate) async fn offer(&self, entries: Vec<TailEntry>, clock: &dyn Clock) {
         let mut entries = entries.into_iter().peekable();

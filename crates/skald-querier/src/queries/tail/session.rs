@@ -1,21 +1,23 @@
 //! Runs a single tail.
 
-use super::entry::{Form, Renderer};
+use super::entry::{Form, PendingRows, Renderer, TailEntry};
 use super::history::{History, ids};
 use super::live::{self, Arrived, Live};
 use super::merge::Merger;
 use super::outbox::Outbox;
 use crate::evaluate::operator::Operator;
 use crate::queries::querier::Querier;
+use crate::request::budget::MemoryReservation;
 use crate::request::caller::Caller;
 use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
+use crate::request::work::Work;
 use futures::StreamExt;
 use skald_deletes::{Deletes, InForce};
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Params as PlanParams, Plan, plan};
-use skald_model::seam::{Clock, CpuPool, run_on_pool};
+use skald_model::seam::{Clock, within};
 use skald_model::{TenantId, Timestamp};
 use skald_rpc::MissedEntries;
 use skald_runtime::chain;
@@ -26,6 +28,10 @@ use tracing::warn;
 
 /// Reordering window, added to the client's delay. Ingesters acknowledge the replicas of an entry about this far apart.
 const WINDOW: Duration = Duration::from_millis(100);
+/// A tail's buffers are charged beyond this size, so that an ordinary tail outlasts a moment in which queries hold all memory.
+const UNCHARGED_BYTES: usize = 2 << 20;
+/// How often a quiet tail gives back the memory of what its client has taken.
+const RELEASE_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone)]
 pub(crate) struct TailRequest {
@@ -61,8 +67,20 @@ impl Querier {
         drop(history);
         // Release the history's memory, because a tail may run for a long time.
         caller.work().give_back();
-        let (pool, clock, deletes) = (caller.work().pool().clone(), self.clock().clone(), self.deletes().clone());
-        Ok(Pump { live, merger, renderer, pool, clock, deletes, last_delete: 0, tenant })
+        let mut pump = Pump {
+            live,
+            merger,
+            renderer,
+            work: caller.work().clone(),
+            held: caller.work().budget().hold_nothing(),
+            timeout: caller.limits().query_timeout,
+            clock: self.clock().clone(),
+            deletes: self.deletes().clone(),
+            last_delete: 0,
+            tenant,
+        };
+        pump.charge(outbox)?;
+        Ok(pump)
     }
 
     async fn tail_plan(&self, caller: &Caller, request: &TailRequest) -> Result<skald_logql::plan::LogPlan, QueryError> {
@@ -103,7 +121,11 @@ pub(crate) struct Pump {
     live: Live,
     merger: Merger,
     renderer: Arc<Renderer>,
-    pool: Arc<dyn CpuPool>,
+    work: Work,
+    /// For the entries in the merger and the outbox.
+    held: MemoryReservation,
+    /// For rendering one portion; zero for none.
+    timeout: Duration,
     clock: Arc<dyn Clock>,
     deletes: Deletes,
     /// The number of the newest delete request that was applied to the buffered entries.
@@ -115,8 +137,11 @@ impl Pump {
     /// Runs until an error ends the tail.
     pub(crate) async fn run(mut self, outbox: &Outbox) -> Result<Infallible, QueryError> {
         let clock = self.clock.clone();
+        let _cancels_rendering = self.work.guard();
         loop {
-            let due = self.merger.next_due();
+            self.charge(outbox)?;
+            let release = (self.held.bytes() > 0).then(|| clock.monotonic() + RELEASE_EVERY);
+            let due = self.merger.next_due().or(release);
             let waited = async {
                 match due {
                     Some(due) => clock.sleep(due.saturating_sub(clock.monotonic())).await,
@@ -140,20 +165,49 @@ impl Pump {
     }
 
     async fn take(&mut self, Arrived { batch, may_lack_more }: Arrived, outbox: &Outbox) -> Result<(), QueryError> {
-        let (now, renderer) = (self.clock.monotonic(), self.renderer.clone());
-        let in_force = self.apply_new_deletes(outbox).await?;
+        let now = self.clock.monotonic();
+        let mut in_force = self.apply_new_deletes(outbox).await?;
         for (min, max) in batch.rows.iter().filter_map(|stream| stream.rows.time_span()) {
             in_force.check(std::slice::from_ref(&self.tenant), crate::queries::survey::both_inside(min, max))?;
         }
-        let deletions = in_force.of(&self.tenant).to_vec();
-        let entries =
-            run_on_pool(self.pool.as_ref(), move || renderer.render(&batch.rows, &deletions)).await.map_err(|_| QueryError::Stopped)?;
-        entries.into_iter().for_each(|entry| self.merger.offer(entry, now));
+        let mut pending = PendingRows::new(batch.rows);
+        loop {
+            let (entries, rest) = self.render(pending, &in_force).await?;
+            entries.into_iter().for_each(|entry| self.merger.offer(entry, now));
+            self.charge(outbox)?;
+            if rest.is_empty() {
+                break;
+            }
+            pending = rest;
+            outbox.offer(self.merger.take_due(now), self.clock.as_ref()).await;
+            in_force = self.apply_new_deletes(outbox).await?;
+        }
         outbox.note_missed(batch.missed);
         if may_lack_more {
             outbox.warn("more entries may have been dropped than are named");
         }
         Ok(())
+    }
+
+    /// The next portion of `pending`, and the rest.
+    async fn render(&mut self, mut pending: PendingRows, in_force: &InForce) -> Result<(Vec<TailEntry>, PendingRows), QueryError> {
+        let deletions = in_force.of(&self.tenant).to_vec();
+        let renderer = self.renderer.clone();
+        let work = self.work.clone();
+        let rendered = self.work.on_pool(move || {
+            let entries = renderer.render(&mut pending, &deletions, &work.metered());
+            work.check()?;
+            Ok((entries, pending))
+        });
+        if self.timeout.is_zero() {
+            return rendered.await;
+        }
+        within(self.clock.as_ref(), self.timeout, rendered).await.ok_or(QueryError::Timeout)?
+    }
+
+    fn charge(&mut self, outbox: &Outbox) -> Result<(), QueryError> {
+        let bytes = self.merger.heap_bytes() + outbox.heap_bytes();
+        Ok(self.held.resize(bytes.saturating_sub(UNCHARGED_BYTES) as u64)?)
     }
 
     /// Drops buffered entries that new requests may delete, and returns all requests. The entries no longer have their original lines, so
@@ -193,7 +247,14 @@ mod tests {
     use prometheus_client::metrics::counter::Counter;
     use skald_model::StreamRows;
     use skald_rpc::{Ingester, PushBatch};
-    use skald_testkit::{FakeIngester, InlinePool, SimClock};
+    use skald_testkit::{FakeIngester, SimClock};
+
+    fn new_pump(live: Live, renderer: Arc<Renderer>, clock: Arc<dyn Clock>, deletes: Deletes) -> Pump {
+        let work = crate::request::work::tests::work(1 << 20);
+        let held = work.budget().hold_nothing();
+        let merger = Merger::new(WINDOW, std::iter::empty());
+        Pump { live, merger, renderer, work, held, timeout: Duration::ZERO, clock, deletes, last_delete: 0, tenant: tenant() }
+    }
 
     fn tenant() -> TenantId {
         TenantId::parse("t").expect("valid")
@@ -223,9 +284,8 @@ mod tests {
             let (fake, clock, outbox) = (FakeIngester::default(), SimClock::new(Timestamp(0)), Outbox::new(Counter::default()));
             let renderer = Arc::new(renderer("{app=\"a\"}", Form::Merged));
             let live = follow(&fake, &renderer);
-            let (merger, pool, deletes) = (Merger::new(WINDOW, std::iter::empty()), Arc::new(InlinePool), crate::testing::no_deletes());
-            let pump =
-                Pump { live, merger, renderer, pool, clock: clock.clone(), deletes: deletes.clone(), last_delete: 0, tenant: tenant() };
+            let deletes = crate::testing::no_deletes();
+            let pump = new_pump(live, renderer, clock.clone(), deletes.clone());
             let mut pump = Box::pin(pump.run(&outbox));
             [1, 2, 3].into_iter().for_each(|at| push(&fake, at));
             assert!((&mut pump).now_or_never().is_none());
@@ -244,12 +304,9 @@ mod tests {
         let renderer = Arc::new(renderer("{app=\"a\"} |= \"line\" != \"line 4\"", Form::Merged));
         let live = futures::stream::select_all(fakes.iter().map(|fake| follow(fake, &renderer))).boxed();
         let outbox = Outbox::new(Counter::default());
-        let merger = Merger::new(WINDOW, std::iter::empty());
-        let (pool, deletes) = (Arc::new(InlinePool), crate::testing::no_deletes());
+        let deletes = crate::testing::no_deletes();
         block_on(deletes.add(&tenant(), "{app=\"a\"} |= \"line 7\"", Timestamp(0), Timestamp(100))).expect("accepted");
-        let mut pump =
-            Box::pin(Pump { live, merger, renderer, pool, clock: clock.clone(), deletes, last_delete: 0, tenant: tenant() }.run(&outbox))
-                .fuse();
+        let mut pump = Box::pin(new_pump(live, renderer, clock.clone(), deletes).run(&outbox)).fuse();
         // Each acknowledges in an order of its own; the last is a while behind the others.
         [1, 2, 7, 4, 3].into_iter().for_each(|at| push(&fakes[0], at));
         [2, 1, 3, 5].into_iter().for_each(|at| push(&fakes[1], at));
