@@ -12,7 +12,7 @@ use skald_model::seam::run_on_pool;
 
 /// Needs no tenant. It runs on the CPU pool, because regular expressions take long to compile.
 pub(super) async fn check(State(querier): State<Querier>, request: Request) -> Result<Response, Refused> {
-    let params = params_of(request).await?;
+    let params = params_of(&querier, request).await?;
     let answer = run_on_pool(querier.pool_without_tenant().as_ref(), move || verdict(params.get("query"))).await;
     Ok(json(answer.map_err(|_| QueryError::Stopped)?.to_string()))
 }

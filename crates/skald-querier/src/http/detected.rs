@@ -68,7 +68,9 @@ async fn detect(querier: &Querier, asked: ReadRequest) -> Result<(Fields, u64, V
         AnswerData::Entries(entries) => {
             // Grouping by stream copies the entries once.
             let _copied = work.budget().hold(entries.heap_bytes() as u64)?;
-            Ok((detected_fields::detect(&entries.categorised()), warnings))
+            let metered = work.metered();
+            let fields = detected_fields::detect(&entries.categorised(), &metered);
+            Ok((metered.result(fields)?, warnings))
         }
         AnswerData::Metric(_) => Ok((Fields::default(), warnings)),
     };

@@ -11,12 +11,15 @@ use crate::request::params::{ParamError, Params};
 use crate::sources::tenants::TENANT_LABEL;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
+use skald_logql::ast::MatchOp;
 use skald_logql::exec::Selector;
-use skald_logql::parse_matchers;
+use skald_logql::{parse_matchers, regex};
 use skald_model::TimeRange;
 
 /// Maximum number of selectors in a series request.
 const SELECTORS_MAX: usize = 64;
+/// Maximum size of their texts together.
+const SELECTORS_BYTES_MAX: usize = 512 << 10;
 
 /// The inclusive window of a metadata request about `query`, as a half-open range.
 fn window(querier: &Querier, caller: &Caller, params: &Params, query: &str) -> Result<TimeRange, Refused> {
@@ -63,11 +66,20 @@ pub(super) async fn series(State(querier): State<Querier>, request: Request) -> 
     if texts.len() > SELECTORS_MAX {
         return Err(ParamError(format!("too many match[] parameters: {}, at most {SELECTORS_MAX} are allowed", texts.len())).into());
     }
+    if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTORS_BYTES_MAX {
+        return Err(ParamError(format!("the match[] parameters are longer than {SELECTORS_BYTES_MAX} bytes together")).into());
+    }
     let mut selectors = Vec::new();
+    let mut regex_cost = 0;
     for text in &texts {
         let matchers = parse_matchers(text, true).map_err(QueryError::Matchers)?;
         if matchers.is_empty() && texts.len() > 1 {
             return Err(ParamError(format!("0 matchers in group: {text}")).into());
+        }
+        let regexes = matchers.iter().filter(|matcher| matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex));
+        regex_cost += regexes.map(|matcher| regex::cost(&matcher.value)).sum::<usize>();
+        if regex_cost > regex::COST_MAX {
+            return Err(ParamError("the regular expressions of the match[] parameters are too large together".to_owned()).into());
         }
         selectors.push(compile(&asked.caller, matchers).await?);
     }

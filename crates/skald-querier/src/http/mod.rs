@@ -18,6 +18,7 @@ mod volume;
 
 use crate::http::query_log::{Why, observe};
 use crate::queries::querier::Querier;
+use crate::request::budget::MemoryReservation;
 use crate::request::caller::{Caller, QueryTags};
 use crate::request::error::QueryError;
 use crate::request::params::{ParamError, Params};
@@ -27,7 +28,7 @@ use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
-use http_body_util::{BodyExt, LengthLimitError, Limited};
+use http_body_util::BodyExt;
 use skald_model::ErrorKind;
 use skald_rpc::http_status;
 use skald_runtime::tenancy::TenancyError;
@@ -35,6 +36,8 @@ use skald_runtime::{Permit, Routes, chain, query_of, route};
 use tower_http::compression::CompressionLayer;
 
 const FORM_BYTES_MAX: usize = 10 << 20;
+/// A larger form is charged as it arrives. A smaller one must reach the queue even while queries hold all memory.
+const FORM_BYTES_UNCHARGED: usize = 512 << 10;
 /// An unsupported response format. Clients that ask for any other format get JSON.
 const PARQUET: &[u8] = b"application/vnd.apache.parquet";
 const JSON: &str = "application/json; charset=UTF-8";
@@ -138,9 +141,9 @@ async fn asked(querier: &Querier, request: Request) -> Result<ReadRequest, Refus
         return Err(QueryError::Unsupported(why).into());
     }
     let headers = request.headers().clone();
-    let params = params_of(request).await?;
+    let params = params_of(querier, request).await?;
     caller.work().record().query(params.get("query"));
-    Ok(ReadRequest { caller: caller.with_request_bytes(params.text_len()), params, headers })
+    Ok(ReadRequest { caller: caller.with_request_bytes(params.heap_bytes()), params, headers })
 }
 
 /// Identifies the caller: one tenant, or several if multi-tenant queries are enabled.
@@ -160,24 +163,41 @@ fn wants_no_cache(headers: &HeaderMap) -> bool {
     text.split(',').any(|directive| directive.trim().eq_ignore_ascii_case("no-cache"))
 }
 
-async fn params_of(request: Request) -> Result<Params, Refused> {
+async fn params_of(querier: &Querier, request: Request) -> Result<Params, Refused> {
     let (parts, body) = request.into_parts();
     let query = query_of(&parts).unwrap_or("");
     let is_form = |headers: &HeaderMap| {
         let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or("");
         kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/x-www-form-urlencoded"))
     };
-    let form = if parts.method == Method::POST && is_form(&parts.headers) { read_form(body).await? } else { Vec::new() };
+    let mut held = querier.budget().hold_nothing();
+    let form = if parts.method == Method::POST && is_form(&parts.headers) { read_form(body, &mut held).await? } else { Vec::new() };
     Permit::found(&parts.extensions).audit_form(&form);
-    Ok(Params::parse(query, &form))
+    Ok(Params::parse(query, &form)?)
 }
 
-async fn read_form(body: Body) -> Result<Vec<u8>, Refused> {
-    match Limited::new(body, FORM_BYTES_MAX).collect().await {
-        Ok(bytes) => Ok(bytes.to_bytes().to_vec()),
-        Err(error) if error.is::<LengthLimitError>() => Err(QueryError::BodyTooLarge { limit: FORM_BYTES_MAX }.into()),
-        Err(error) => Err(ParamError(format!("the form body cannot be read: {error}")).into()),
+async fn read_form(mut body: Body, held: &mut MemoryReservation) -> Result<Vec<u8>, QueryError> {
+    let mut form = Ok(Vec::new());
+    let mut len = 0;
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| ParamError(format!("the form body cannot be read: {error}")))?;
+        let data = frame.into_data().unwrap_or_default();
+        len += data.len();
+        if len > FORM_BYTES_MAX {
+            return Err(QueryError::BodyTooLarge { limit: FORM_BYTES_MAX });
+        }
+        // A refused form is read to its end, or a client that is still sending would not see why.
+        let Ok(bytes) = &mut form else { continue };
+        // As sent, and decoded.
+        match held.resize(2 * len.saturating_sub(FORM_BYTES_UNCHARGED) as u64) {
+            Ok(()) => bytes.extend_from_slice(&data),
+            Err(error) => {
+                form = Err(error.into());
+                held.resize(0)?;
+            }
+        }
     }
+    form
 }
 
 fn json(body: impl Into<Body>) -> Response {

@@ -191,7 +191,7 @@ async fn forms_are_read_up_to_their_bound_and_joined_with_the_url() {
     assert_eq!(found["data"], serde_json::json!(["app", "env"]));
 
     let short = format!("match[]={}", escaped(r#"{app="b"}"#));
-    let large = |len: usize| format!("{short}&x={}", "y".repeat(len - short.len() - 3));
+    let large = |len: usize| format!("{short}{}", format!("&x={}", "y".repeat(1_000_000)).repeat(11))[..len].to_owned();
     let found = send(&world, post(span.clone(), "application/x-www-form-urlencoded"), large(10 << 20)).await;
     assert_eq!((found.status, found.json()["data"].clone()), (200, serde_json::json!([{"app": "b"}])));
     let refused = send(&world, post(span, "application/x-www-form-urlencoded"), large((10 << 20) + 1)).await;

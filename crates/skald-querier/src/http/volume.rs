@@ -12,6 +12,8 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use skald_logql::parse_matchers;
 
+const TARGET_LABELS_MAX: usize = 1000;
+
 pub(super) async fn volume(State(querier): State<Querier>, request: Request) -> Result<Response, Refused> {
     answer(&querier, asked(&querier, request).await?, false).await
 }
@@ -37,6 +39,9 @@ async fn answer(querier: &Querier, asked: ReadRequest, is_range: bool) -> Result
     checks::length(start, end, caller.limits())?;
     let start = checks::lookback(start, end, caller.limits(), querier.now())?;
     let target_labels = params.get("targetLabels").to_owned();
+    if target_labels.split(',').count() > TARGET_LABELS_MAX {
+        return Err(ParamError(format!("too many targetLabels: at most {TARGET_LABELS_MAX} are allowed")).into());
+    }
     let request = VolumeRequest { matchers, start, end, step: is_range.then_some(step), limit, target_labels, by };
     let Answer { data, warnings, stats } = querier.volume(&caller, request).await?;
     Ok(json(match data {

@@ -1,13 +1,16 @@
 //! Detects the fields of log lines: structured metadata, labels extracted by the query's stages, and JSON and logfmt keys.
 
 use super::value_type::ValueType;
-use skald_logql::exec::{FieldParser, FieldReader, JsonPaths, LabelSet, LogEntry, LogStream};
+use skald_logql::exec::{Bounds, EvalError, FieldParser, FieldReader, JsonPaths, LabelSet, LogEntry, LogStream};
 use skald_model::Labels;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Labels that report a pipeline error.
 const ERRORS: [&str; 2] = ["__error__", "__error_details__"];
+/// The memory of a field and of a value, here and in the answer, apart from their texts.
+const FIELD_BYTES: usize = 600;
+const VALUE_BYTES: usize = 80;
 
 #[derive(Debug, Default)]
 pub(crate) struct Field {
@@ -26,16 +29,20 @@ pub(crate) struct Field {
 pub(crate) struct Fields {
     names: Vec<String>,
     fields: HashMap<String, Field>,
+    bytes: usize,
 }
 
 /// The fields of all entries, in order of appearance.
-pub(crate) fn detect(streams: &[LogStream]) -> Fields {
+pub(crate) fn detect(streams: &[LogStream], bounds: &dyn Bounds) -> Result<Fields, EvalError> {
     let (mut fields, mut reader) = (Fields::default(), FieldReader::default());
     for (number, stream) in streams.iter().enumerate() {
         let labels = own_labels(&stream.labels);
-        stream.entries.iter().for_each(|entry| fields.add(number, &labels, entry, &mut reader));
+        for entry in &stream.entries {
+            fields.add(number, &labels, entry, &mut reader);
+            bounds.check(fields.bytes)?;
+        }
     }
-    fields
+    Ok(fields)
 }
 
 fn own_labels(labels: &LabelSet) -> Labels {
@@ -59,6 +66,7 @@ impl Fields {
             field.parsers.insert(parser);
             if parser == FieldParser::Json && field.json_path.is_empty() {
                 field.json_path = paths.get_or_init(|| JsonPaths::of(&entry.line)).get(&name).unwrap_or_default().to_vec();
+                self.bytes += field.json_path.iter().map(|key| VALUE_BYTES + 2 * key.len()).sum::<usize>();
             }
         }
     }
@@ -69,6 +77,7 @@ impl Fields {
         }
         if !self.fields.contains_key(name) {
             self.names.push(name.to_owned());
+            self.bytes += FIELD_BYTES + 3 * name.len();
         }
         let field = self.fields.entry(name.to_owned()).or_default();
         let kind = ValueType::of(value);
@@ -78,6 +87,7 @@ impl Fields {
         }
         let value = if kind == ValueType::Bytes { value.replace(' ', "") } else { value.to_owned() };
         if field.seen.insert(value.clone()) {
+            self.bytes += VALUE_BYTES + 2 * value.len();
             field.values.push(value);
         }
     }
@@ -108,6 +118,11 @@ impl Field {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn detect(streams: &[LogStream]) -> Fields {
+        super::detect(streams, &skald_logql::exec::Unbounded).unwrap()
+    }
+
     use skald_model::Timestamp;
 
     fn entry(line: &str, metadata: &[(&str, &str)]) -> LogEntry {

@@ -4,7 +4,7 @@ use crate::metrics::Metrics;
 use crate::queries::export::Exports;
 use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
 use crate::queries::tail::Tails;
-use crate::request::budget::MemoryPool;
+use crate::request::budget::{Budget, MemoryPool};
 use crate::request::caller::{Caller, QueryTags};
 use crate::request::checks;
 use crate::request::error::QueryError;
@@ -156,6 +156,11 @@ impl Querier {
     /// Approximate memory used by all requests in progress, in bytes.
     pub fn memory_held(&self) -> u64 {
         self.inner.memory.held()
+    }
+
+    /// A budget for memory that belongs to no single query.
+    pub(crate) fn budget(&self) -> Budget {
+        self.inner.memory.budget()
     }
 
     pub(crate) fn clock(&self) -> &Arc<dyn Clock> {

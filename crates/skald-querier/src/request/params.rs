@@ -14,6 +14,9 @@ const LIMIT_DEFAULT: u64 = 100;
 pub(crate) const LIMIT_MAX: i64 = u32::MAX as i64;
 /// Maximum `delay_for` of a tail.
 const DELAY_SECS_MAX: i64 = 5;
+/// Maximum number of parameters of a request, and maximum size of one.
+const PARAMS_MAX: usize = 10_000;
+const PARAM_BYTES_MAX: usize = 1 << 20;
 
 /// An invalid parameter. The message is sent to the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -30,14 +33,23 @@ pub struct Params(Vec<(String, String)>);
 
 impl Params {
     /// Combines URL and form parameters. For a single-valued parameter in both, the body wins.
-    pub fn parse(query: &str, form: &[u8]) -> Self {
-        let pairs = form_urlencoded::parse(form).chain(form_urlencoded::parse(query.as_bytes()));
-        Params(pairs.map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
+    pub fn parse(query: &str, form: &[u8]) -> Result<Self, ParamError> {
+        let mut params = Vec::new();
+        for encoded in [form, query.as_bytes()].into_iter().flat_map(|text| text.split(|byte| *byte == b'&')) {
+            if encoded.len() > PARAM_BYTES_MAX {
+                return refuse(format!("a parameter is longer than {PARAM_BYTES_MAX} bytes"));
+            }
+            params.extend(form_urlencoded::parse(encoded).into_owned());
+            if params.len() > PARAMS_MAX {
+                return refuse(format!("too many parameters: at most {PARAMS_MAX} are allowed"));
+            }
+        }
+        Ok(Params(params))
     }
 
-    /// Bytes of all names and values.
-    pub fn text_len(&self) -> usize {
-        self.0.iter().map(|(name, value)| name.len() + value.len()).sum()
+    /// Approximate memory use.
+    pub fn heap_bytes(&self) -> usize {
+        self.0.iter().map(|(name, value)| size_of::<(String, String)>() + name.len() + value.len()).sum()
     }
 
     /// First value of `name`, empty when there is none.
@@ -251,7 +263,7 @@ mod tests {
     const NOW: Timestamp = Timestamp(1_800_000_000_000_000_000);
 
     fn params(query: &str) -> Params {
-        Params::parse(query, b"")
+        Params::parse(query, b"").unwrap()
     }
 
     #[track_caller]
@@ -321,7 +333,7 @@ mod tests {
 
     #[test]
     fn url_and_form_are_joined() {
-        let params = Params::parse("match[]=a&x=1", b"match=b&x=2");
+        let params = Params::parse("match[]=a&x=1", b"match=b&x=2").unwrap();
         assert_eq!(params.all(&["match[]", "match"]).collect::<Vec<_>>(), ["b", "a"]);
         assert_eq!(params.get("x"), "2");
     }
