@@ -1,5 +1,6 @@
 //! The states of the alerts of one rule: pending, firing, resolved.
 
+use crate::size;
 use serde::{Deserialize, Serialize};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
@@ -132,6 +133,21 @@ impl Alerts {
         self.current.retain(|_, alert| alert.state != State::Pending);
     }
 
+    /// Keeps as many of the alerts that no longer hold as fit into `room`, and takes their size from it. The others are not kept firing, and
+    /// are forgotten once their end was sent. Labels that change in every evaluation would otherwise pile up.
+    pub(crate) fn trim(&mut self, room: &mut usize, at: Timestamp) {
+        self.current.retain(|_, alert| {
+            if alert.state != State::Resolved && alert.kept_since.is_none() {
+                return true;
+            }
+            *room = room.saturating_sub(alert.heap_bytes());
+            if *room == 0 && alert.state == State::Firing {
+                alert.no_longer_holds(AlertDelays { pending_for: Duration::ZERO, keep_firing_for: Duration::ZERO }, at);
+            }
+            *room > 0 || alert.sent_at.is_none()
+        });
+    }
+
     /// Records that everything sent so far has left the queues.
     pub(crate) fn confirm_delivery(&mut self) {
         self.superseded.retain(|_, alert| alert.sent_at.is_none());
@@ -167,6 +183,10 @@ impl Alert {
     /// The start that Alertmanager is told. An alert that an older version fired keeps the start that it was sent with.
     pub(crate) fn starts_at(&self) -> Timestamp {
         Timestamp(self.fired_at.unwrap_or(self.active_at))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size::heap_bytes(&self.labels) + size::heap_bytes(&self.annotations)
     }
 
     fn fire_when_due(&mut self, delays: AlertDelays, at: Timestamp) {

@@ -5,6 +5,7 @@ use crate::batch::QueryResults;
 use crate::group::is_template;
 use crate::lookups::{Renderer, failed};
 use crate::policy::{POLICY_LABEL, digest};
+use crate::size::{LABEL_BYTES, RenderBudget};
 use crate::{Group, Rule, expr, lint};
 use skald_config::RulerConfig;
 use skald_logql::ast::MetricExpr;
@@ -110,29 +111,37 @@ impl CompiledGroup {
         at: Timestamp,
     ) -> Vec<Result<Vec<RuleSample>, QueryFailure>> {
         let mut results = Vec::with_capacity(self.rules.len());
+        let mut budget = RenderBudget::new();
         for (number, answer) in answers.into_iter().enumerate() {
-            results.push(async { self.render(context, number, answer?, at).await }.await);
+            results.push(async { self.render(context, number, answer?, at, &mut budget).await }.await);
         }
         results
     }
 
+    /// A rule that fails leaves `budget` to the others.
     async fn render(
         &self,
         context: EvaluationContext<'_>,
         number: usize,
         samples: Vec<Sample>,
         at: Timestamp,
+        budget: &mut RenderBudget,
     ) -> Result<Vec<RuleSample>, QueryFailure> {
         let (rule, compiled) = (&self.group.rules[number], &self.rules[number]);
-        let mut renderer = Renderer::new(context, compiled.expr.as_ref(), &self.queries[number], at, at.plus(self.query_offset));
+        let mut renderer = Renderer::new(context, compiled.expr.as_ref(), &self.queries[number], at, at.plus(self.query_offset), *budget);
         let mut all = Vec::with_capacity(samples.len());
         let policy_label = self.policy.as_ref().map(|policy| (POLICY_LABEL.to_owned(), digest(policy)));
+        // Each message about an alert has a link to its expression.
+        let link_bytes = if rule.is_alert() && !context.config.external_url.is_empty() { rule.expr.len() } else { 0 };
+        renderer.budget.take(samples.len() * (rule.name().len() + link_bytes))?;
         // Labels are the identity of an alert, so their queries come first and must succeed.
         for sample in &samples {
             let mut labels = sample.labels.clone();
             labels.remove("__name__");
             for (name, template) in &compiled.labels {
-                labels.insert(name.clone(), renderer.render(template, sample).await?);
+                let text = renderer.render(template, sample).await?;
+                renderer.budget.take(LABEL_BYTES + name.len() + text.len())?;
+                labels.insert(name.clone(), text);
             }
             labels.insert(if rule.is_alert() { "alertname" } else { "__name__" }.to_owned(), rule.name().to_owned());
             labels.extend(policy_label.clone());
@@ -141,9 +150,12 @@ impl CompiledGroup {
         }
         for (sample, found) in samples.iter().zip(&mut all) {
             for (name, template) in &compiled.annotations {
-                found.annotations.insert(name.clone(), renderer.render(template, sample).await.unwrap_or_else(failed));
+                let text = renderer.render(template, sample).await.unwrap_or_else(failed);
+                renderer.budget.take(LABEL_BYTES + name.len() + text.len())?;
+                found.annotations.insert(name.clone(), text);
             }
         }
+        *budget = renderer.budget;
         Ok(all)
     }
 

@@ -8,7 +8,7 @@ use crate::ruler::Ruler;
 use crate::running::RunningGroup;
 use crate::send::rfc3339;
 use crate::stored::NamespacedGroup;
-use crate::{Group, Rule, lint};
+use crate::{Group, Rule, lint, size};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use http::{Extensions, StatusCode, header};
 use serde_json::{Value, json};
 use skald_config::{decode_text, render_value};
 use skald_logql::exec::StreamPolicy;
+use skald_model::seam::run_blocking;
 use skald_model::{ErrorKind, TenantId};
 use skald_runtime::tenancy::TenancyError;
 use skald_runtime::{Audited, Permit, Routes, chain, route};
@@ -159,6 +160,18 @@ fn accepted(ruler: &Ruler) -> Response {
     (StatusCode::ACCEPTED, axum::Json(json!({"status": "success", "data": null, "errorType": "", "error": ""}))).into_response()
 }
 
+/// Reads and checks a group. The error is a message for the client.
+fn valid_group(body: &[u8]) -> Result<Group, String> {
+    let unreadable = |why: &dyn Display| format!("unable to decoded rule group: {why}");
+    let group = Group::parse(&decode_text(body).map_err(|why| unreadable(&why))?).map_err(|why| unreadable(&why))?;
+    size::check(&group)?;
+    let mut problems: Vec<String> = group.problems().into_iter().map(|problem| problem.2).collect();
+    if group.rules.is_empty() {
+        problems.push(format!("group '{}' has no rules", group.name));
+    }
+    if problems.is_empty() { Ok(group) } else { Err(problems.join(", ")) }
+}
+
 async fn set_group(
     State(ruler): State<Ruler>,
     Path(namespace): Path<String>,
@@ -168,16 +181,13 @@ async fn set_group(
 ) -> Result<Response, ApiError> {
     let caller = Caller::of(&extensions)?;
     ruler.0.registry.supports("SetRuleGroup")?;
-    let refuse = |text: String| ApiError::Rules(RegistryError::Refused(text));
-    let unreadable = |why: &dyn Display| refuse(format!("unable to decoded rule group: {why}"));
-    let group = Group::parse(&decode_text(&body).map_err(|why| unreadable(&why))?).map_err(|why| unreadable(&why))?;
-    let mut problems: Vec<String> = group.problems().into_iter().map(|problem| problem.2).collect();
-    if group.rules.is_empty() {
-        problems.push(format!("group '{}' has no rules", group.name));
-    }
-    if !problems.is_empty() {
-        return Err(refuse(problems.join(", ")));
-    }
+    let turn = ruler.0.reading.clone().lock_owned().await;
+    let read = move || {
+        let _turn = turn;
+        valid_group(&body)
+    };
+    let group =
+        run_blocking(ruler.0.seams.spawner.as_ref(), read).await.map_err(|_| RegistryError::Stopped)?.map_err(RegistryError::Refused)?;
     let limits = ruler.0.limits.limits(&caller.tenant);
     let within = |what: &str, limit: usize, actual: usize| match limit > 0 && actual > limit {
         true => Err(RegistryError::Refused(format!("per-user {what} limit (limit: {limit} actual: {actual}) exceeded"))),

@@ -28,6 +28,7 @@ mod running;
 mod saved;
 mod schedule;
 mod send;
+mod size;
 mod stored;
 mod unit_test;
 mod yaml;

@@ -48,7 +48,9 @@ fn may_select_own_log(matchers: &[Matcher]) -> bool {
 /// Whether the stages have a positive line filter and match the query log line of the rule itself.
 fn passes_own_line(log: &LogExpr, rule: &Rule) -> bool {
     let searches = |stage: &Stage| matches!(stage, Stage::LineFilter(filter) if matches!(filter.op, LineOp::Contains | LineOp::Regex));
-    if !log.stages.iter().any(searches) {
+    // Nothing interrupts this run, and a template may take long.
+    let has_template = |stage: &Stage| matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_));
+    if !log.stages.iter().any(searches) || log.stages.iter().any(has_template) {
         return false;
     }
     let line = format!("level=info msg=\"query ended\" endpoint=ruler status=200 query={:?} tags={:?}", rule.expr, rule.query().tags);

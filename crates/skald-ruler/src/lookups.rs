@@ -3,6 +3,7 @@
 use crate::alert::TextMap;
 use crate::evaluate::EvaluationContext;
 use crate::expr::lines_behind;
+use crate::size::{self, RenderBudget};
 use skald_logql::ast::MetricExpr;
 use skald_logql::template::{LabelMap, Lookups, Subject, Template};
 use skald_model::{TimeRange, Timestamp};
@@ -27,6 +28,8 @@ pub(crate) struct Renderer<'a> {
     now: Timestamp,
     samples: HashMap<String, Result<Vec<Sample>, QueryFailure>>,
     lines: HashMap<String, Result<Vec<String>, QueryFailure>>,
+    /// Is charged for what is looked up.
+    pub(crate) budget: RenderBudget,
 }
 
 /// Why a rendering stopped.
@@ -54,8 +57,9 @@ impl<'a> Renderer<'a> {
         own: &'a TaggedQuery,
         at: Timestamp,
         now: Timestamp,
+        budget: RenderBudget,
     ) -> Self {
-        Renderer { context, expr, own, at, now, samples: HashMap::new(), lines: HashMap::new() }
+        Renderer { context, expr, own, at, now, samples: HashMap::new(), lines: HashMap::new(), budget }
     }
 
     /// Fails only if a query does; other errors are in the text.
@@ -63,6 +67,8 @@ impl<'a> Renderer<'a> {
         let (EvaluationContext { querier, tenant, .. }, own) = (self.context, self.own);
         let tagged = |text: &str| TaggedQuery { text: text.to_owned(), ..own.clone() };
         loop {
+            // A template may take long, and there is one for each series.
+            tokio::task::yield_now().await;
             match self.attempt(template, sample) {
                 Ok(text) => return Ok(text),
                 Err(RenderStop::Failed(why)) => return Err(why),
@@ -70,10 +76,14 @@ impl<'a> Renderer<'a> {
                     return Err(QueryFailure::invalid(format!("the templates of a rule may make {LOOKUPS_MAX} queries per evaluation")));
                 }
                 Err(RenderStop::NeedsSamples(query)) => {
+                    self.budget.take(query.len())?;
                     let answer = querier.evaluate(tenant, &[tagged(&query)], self.at).await.remove(0);
-                    self.samples.insert(query, answer);
+                    let bytes: usize = answer.iter().flatten().map(|sample| size::heap_bytes(&sample.labels)).sum();
+                    let charged = self.budget.take(bytes);
+                    self.samples.insert(query, charged.and(answer));
                 }
                 Err(RenderStop::NeedsLines(query, range)) => {
+                    self.budget.take(query.len())?;
                     let answer = querier.lines(tenant, &tagged(&query), range, LINES_MAX).await;
                     self.lines.insert(query, answer.map(|lines| lines.into_iter().map(shortened).collect()));
                 }

@@ -42,6 +42,8 @@ pub(crate) enum RegistryError {
     Unreadable(TenantId, #[source] serde_json::Error),
     #[error("the rules are being changed by too many others")]
     Busy,
+    #[error("checking the group ended without a result, the log says why")]
+    Stopped,
     /// The text is for the client.
     #[error("{0}")]
     Refused(String),
@@ -60,6 +62,7 @@ impl RegistryError {
             Self::List(source) => source.kind(),
             Self::Document(source) => source.kind(),
             Self::Unreadable(..) => ErrorKind::Corrupt,
+            Self::Stopped => ErrorKind::Internal,
             Self::Busy => ErrorKind::Unavailable,
             Self::Refused(_) | Self::Hidden | Self::FilesOnly(_) => ErrorKind::InvalidInput,
             Self::NotFound(_) => ErrorKind::NotFound,

@@ -78,6 +78,8 @@ pub(crate) struct RulerState {
     pub(crate) saved: SavedStates,
     /// Rules were changed by the API.
     pub(crate) changed: Notify,
+    /// Held while a group from the API is read, which can take many times its size.
+    pub(crate) reading: Arc<tokio::sync::Mutex<()>>,
     share: Arc<dyn GroupOwnership>,
     /// Each group and the channel that sends its task new versions.
     running: Mutex<BTreeMap<GroupKey, (Arc<RunningGroup>, watch::Sender<Arc<CompiledGroup>>)>>,
@@ -129,6 +131,7 @@ impl Ruler {
             registry: Registry::new(store.clone(), seams.clone(), &config, metrics.broken_files.clone()),
             saved: SavedStates::new(store),
             changed: Notify::new(),
+            reading: Arc::default(),
             running: Mutex::default(),
             config,
             limits,

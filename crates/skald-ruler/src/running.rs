@@ -8,6 +8,7 @@ use crate::ruler::RulerState;
 use crate::saved::{self, SavedRule, carry_over};
 use crate::schedule::Schedule;
 use crate::send::Message;
+use crate::size::RENDERED_BYTES_MAX;
 use parking_lot::Mutex;
 use skald_logql::exec::{Selector, StreamPolicy};
 use skald_model::{ErrorKind, TimeRange, Timestamp};
@@ -215,8 +216,10 @@ impl RunningGroup {
             compiled.find(EvaluationContext { querier: &*ruler.querier, tenant, config: &ruler.config }, answers, queried_at).await;
         let is_unavailable = results.iter().all(|result| result.as_ref().is_err_and(|why| why.kind == ErrorKind::Unavailable));
         let (mut samples, mut errors) = (Vec::new(), Vec::new());
+        let mut room = RENDERED_BYTES_MAX;
         for ((rule, state), result) in rules.iter().zip(&mut self.current.lock().states).zip(results) {
             let applied = compiled.apply(rule, state, result, at);
+            state.alerts.trim(&mut room, at);
             errors.push(applied.map(|recorded| samples.extend(recorded)).err().map(|error| error.to_string()));
         }
         // A tick that is tried again must not find its series ended.

@@ -3,6 +3,7 @@
 mod shared_scan;
 
 use crate::http::query_log::Ending;
+use crate::request::budget::MemoryReservation;
 use crate::sources::listing::Days;
 use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
 use async_trait::async_trait;
@@ -17,6 +18,10 @@ use std::time::Duration;
 
 /// Maximum number of queries whose plans and states are in memory at once.
 const BATCH_MAX: usize = 256;
+/// A batch also ends once its plans may take this much memory.
+const BATCH_BYTES_MAX: usize = 64 << 20;
+/// The most that a plan takes for a byte of its query, apart from regular expressions.
+const PLAN_BYTES_PER_BYTE: usize = 128;
 /// Queries of a batch that run at a time, so that a slow one does not hold up the rest.
 const AT_ONCE: usize = 4;
 /// Tags of work that is done for several rules.
@@ -39,18 +44,29 @@ struct Planned {
 impl skald_rpc::Querier for Querier {
     async fn evaluate(&self, tenant: &TenantId, queries: &[TaggedQuery], at: Timestamp) -> Vec<Result<Vec<Sample>, QueryFailure>> {
         let mut results = Vec::with_capacity(queries.len());
-        for batch in queries.chunks(BATCH_MAX) {
-            let (mut rules, mut planned) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
-            for query in batch {
+        let mut held = self.budget().hold_nothing();
+        while results.len() < queries.len() {
+            let mut rules = Vec::new();
+            let mut planned = Vec::new();
+            let mut plan_bytes = 0;
+            for query in queries[results.len()..].iter().take(BATCH_MAX) {
                 let rule = self.rule(tenant, query).await;
                 // A query that is refused here is refused again below, where that is logged.
-                planned.push(if let Ok(rule) = &rule { self.plan_rule(tenant, rule, at).await.ok().flatten() } else { None });
+                let plan = if let Ok(rule) = &rule { self.plan_rule(tenant, rule, at).await.ok().flatten() } else { None };
+                plan_bytes += PLAN_BYTES_PER_BYTE * query.text.len() + plan.as_ref().map_or(0, |planned| planned.plan.regex_bytes());
+                planned.push(plan);
                 rules.push(rule);
+                if plan_bytes > BATCH_BYTES_MAX {
+                    break;
+                }
             }
             let _memory_of_states = self.share_scans(tenant, &mut planned).await;
             let answer = |(rule, planned): (Result<_, _>, _)| async move { self.answer_rule(tenant, rule?, at, planned).await };
             let answers: Vec<_> = rules.into_iter().zip(planned).map(answer).collect();
-            results.extend(futures::stream::iter(answers).buffered(AT_ONCE).collect::<Vec<_>>().await);
+            let mut answers = futures::stream::iter(answers).buffered(AT_ONCE);
+            while let Some(answer) = answers.next().await {
+                results.push(answer.and_then(|samples| charged(samples, &mut held)));
+            }
         }
         results
     }
@@ -146,6 +162,14 @@ impl Querier {
         }
         result
     }
+}
+
+/// Charges an answer that waits for those of the other rules.
+fn charged(samples: Vec<Sample>, held: &mut MemoryReservation) -> Result<Vec<Sample>, QueryFailure> {
+    let labels = samples.iter().flat_map(|sample| &sample.labels);
+    let bytes: usize = labels.map(|(name, value)| size_of::<(String, String)>() + name.len() + value.len()).sum();
+    held.grow(bytes as u64).map_err(|error| unanswered(error.into()))?;
+    Ok(samples)
 }
 
 fn instant(query: &TaggedQuery, at: Timestamp) -> QueryRequest {

@@ -1,4 +1,5 @@
 use crate::alert::{Alert, TextMap};
+use crate::size;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::json;
@@ -29,6 +30,10 @@ impl Message {
             annotations: alert.annotations,
             generator_url: link(expr, config),
         }
+    }
+
+    pub(super) fn heap_bytes(&self) -> usize {
+        size::heap_bytes(&self.labels) + size::heap_bytes(&self.annotations) + self.generator_url.len()
     }
 
     /// The same for all messages about one occurrence of an alert.

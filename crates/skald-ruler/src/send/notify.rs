@@ -18,6 +18,8 @@ use tracing::{info, warn};
 
 /// Maximum number of alerts per request.
 const BATCH_MAX: usize = 256;
+/// Beyond this size a queue drops its oldest alerts, as it does beyond its capacity.
+const QUEUE_BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct Notifier {
     delivery: DeliveryContext,
@@ -55,6 +57,7 @@ struct Queue {
     /// Numbers by [`Message::id`].
     numbers: HashMap<u128, u64>,
     next_number: u64,
+    bytes: usize,
     has_task: bool,
 }
 
@@ -89,7 +92,7 @@ impl Notifier {
             let mut queue = shared.lock();
             let before = queue.alerts.len();
             messages.iter().for_each(|message| queue.push(message.clone()));
-            while queue.alerts.len() > settings.capacity && queue.pop_up_to(u64::MAX) {
+            while (queue.alerts.len() > settings.capacity || queue.bytes > QUEUE_BYTES_MAX) && queue.pop_up_to(u64::MAX) {
                 metrics.alerts_dropped.inc();
             }
             metrics.queue.inc_by(queue.alerts.len() as i64 - before as i64);
@@ -150,14 +153,15 @@ impl NotifierSettings {
 
 impl Queue {
     fn new(group: Arc<AlertmanagerGroup>) -> Self {
-        Queue { group, alerts: BTreeMap::new(), numbers: HashMap::new(), next_number: 0, has_task: false }
+        Queue { group, alerts: BTreeMap::new(), numbers: HashMap::new(), next_number: 0, bytes: 0, has_task: false }
     }
 
     /// Replaces any queued message for the same alert. After an outage its end time would be in the past and resolve a firing alert.
     fn push(&mut self, message: Arc<Message>) {
         if let Some(older) = self.numbers.insert(message.id(), self.next_number) {
-            self.alerts.remove(&older);
+            self.bytes -= self.alerts.remove(&older).map_or(0, |older| older.heap_bytes());
         }
+        self.bytes += message.heap_bytes();
         self.alerts.insert(self.next_number, message);
         self.next_number += 1;
     }
@@ -165,7 +169,10 @@ impl Queue {
     /// Removes the oldest alert if its number is at most `number`.
     fn pop_up_to(&mut self, number: u64) -> bool {
         let oldest = self.alerts.first_entry().filter(|oldest| *oldest.key() <= number);
-        oldest.map(|oldest| self.numbers.remove(&oldest.remove().id())).is_some()
+        let Some(oldest) = oldest.map(|oldest| oldest.remove()) else { return false };
+        self.numbers.remove(&oldest.id());
+        self.bytes -= oldest.heap_bytes();
+        true
     }
 }
 

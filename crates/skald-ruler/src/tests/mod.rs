@@ -4,6 +4,7 @@ mod api;
 mod delivery;
 mod faults;
 mod policies;
+mod sizes;
 mod time;
 
 use crate::alert::{TextMap, elapsed};
