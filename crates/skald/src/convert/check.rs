@@ -1,6 +1,6 @@
 //! Has Skald's own loader judge the settings.
 
-use super::conversion::{Conversion, Path, Setting};
+use super::conversion::{Conversion, Fate, Path, Setting};
 use super::input::has_variable;
 use super::{ConvertError, yaml};
 use skald_config::{ConfigError, Problem};
@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Bounds beyond which no setting lies, and within which the loader reads any.
 const DEPTH_MAX: usize = 12;
 const NAME_LEN_MAX: usize = 200;
+const NO_SUCH_KEY: &str = "Skald has no such key";
 
 /// Takes back the settings that the loader refuses, those that are commented out too. Their keys become unsupported. Returns the
 /// settings of which only the name can be judged, since variables decide their values.
@@ -17,7 +18,7 @@ pub fn drop_refused(conversion: &mut Conversion) -> Result<BTreeSet<Path>, Conve
         |to: &Path, setting: &Setting| to.len() + depth(&setting.value) > DEPTH_MAX || to.iter().any(|name| name.len() > NAME_LEN_MAX);
     let unreadable: Vec<Path> =
         conversion.settings.iter().filter(|(to, setting)| is_unreadable(to, setting)).map(|(to, _)| to.clone()).collect();
-    unreadable.iter().for_each(|to| refuse(conversion, to, "Skald has no such key"));
+    unreadable.iter().for_each(|to| refuse(conversion, to, NO_SUCH_KEY));
     let mut passed_over = BTreeSet::new();
     loop {
         let Err(problems) = load(conversion, |to, _| !passed_over.contains(to)) else { return Ok(passed_over) };
@@ -26,11 +27,7 @@ pub fn drop_refused(conversion: &mut Conversion) -> Result<BTreeSet<Path>, Conve
         let mut refused = BTreeSet::new();
         for problem in &problems {
             let is_unknown = problem.message.starts_with("unknown key");
-            let why = if is_unknown {
-                "Skald has no such key".to_owned()
-            } else {
-                format!("Skald refuses it: {}", without_values(&problem.message))
-            };
+            let why = if is_unknown { NO_SUCH_KEY.to_owned() } else { format!("Skald refuses it: {}", without_values(&problem.message)) };
             for to in blamed(&mut by_name, &mut refused, &problem.key) {
                 match has_variable(&conversion.settings[&to].value) && !is_unknown {
                     true => drop(passed_over.insert(to)),
@@ -91,7 +88,11 @@ fn blamed(by_name: &mut BTreeMap<String, Path>, refused: &mut BTreeSet<String>, 
 
 fn refuse(conversion: &mut Conversion, to: &Path, why: &str) {
     if let Some(at) = conversion.settings.remove(to).and_then(|setting| setting.from) {
-        conversion.unsupported(at, why);
+        match why {
+            // Whatever its value is, since its meaning is not known.
+            NO_SUCH_KEY => conversion.fates[at] = Some(Fate::Unsupported(why.to_owned())),
+            _ => conversion.unsupported(at, why),
+        }
     }
 }
 

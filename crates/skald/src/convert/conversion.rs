@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub type Path = Vec<String>;
 
 pub const NOT_IN_USE: &str = "it is not in use";
+pub const UNKNOWN: &str = "the converter does not know this key; check whether you need what it does";
 
 /// What became of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,6 +124,11 @@ impl Conversion {
     pub fn unsupported(&mut self, at: usize, why: &str) {
         let is_off = is_off(&self.key(at).value);
         self.fates[at] = Some(if is_off { Fate::Needless(NOT_IN_USE.to_owned()) } else { Fate::Unsupported(why.to_owned()) });
+    }
+
+    /// What a key means that is not known cannot be told from its value: `false` and 0 may turn a default off.
+    pub fn unknown(&mut self, at: usize) {
+        self.fates[at] = Some(Fate::Unsupported(UNKNOWN.to_owned()));
     }
 
     pub fn translated(&mut self, at: usize, to: &str) {

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 pub const SECTIONS: &str = "loki deploymentMode singleBinary write backend gateway minio serviceAccount";
 /// The first level of the paths of the values that are not Loki's configuration.
 pub const CHART: &str = "chart";
+/// The file that the chart makes of `loki.runtimeConfig`.
+pub const OVERRIDES_FILE: &str = "runtime-config.yaml";
 
 /// Where values go in Loki's configuration. Below `loki`, a name in lower case with underscores is that of a section there.
 const PLACES: &[(&str, &str)] = &[
@@ -33,6 +35,10 @@ const NEEDS_TOKENS: &str = "give each user a token from `skald token`";
 /// Why the other values are not mapped; `true` if somebody may miss them. The first pattern that fits counts.
 const OTHERS: &[(&str, bool, &str)] = &[
     ("chart.loki.config", true, "a template cannot be read; give the rendered configuration too"),
+    ("chart.loki.existingSecretForConfig configObjectName", true, "give the configuration that it names too"),
+    ("chart.runtimeConfig", true, "only some charts read it; if yours does, move it to loki.runtimeConfig"),
+    ("chart.extraObjects", true, "these objects are not read"),
+    ("chart.promtail grafana prometheus fluent-bit filebeat logstash", true, "it is about another program"),
     ("chart.gateway.basicAuth", true, "Skald checks credentials itself; see access in helm/README.md"),
     ("chart.*.extraEnv extraEnvFrom", true, "not copied, since it may hold secrets; see defaults.extraEnv and extraEnvFrom"),
     ("chart.*.extraArgs", true, "Loki's flags are not read; set the same in config"),
@@ -42,14 +48,28 @@ const OTHERS: &[(&str, bool, &str)] = &[
     ("chart.gateway", false, "Skald needs no gateway"),
     ("chart.minio", false, "Loki's own MinIO goes with its release"),
     ("chart.*Cache memcached*", false, "caches are built in"),
-    ("chart.*.replicas maxUnavailable enabled", false, "the chart has its own parts"),
-    ("chart.*.resources", false, "`size` sets the resources"),
+    ("chart.lokiCanary test rollout_operator", false, "the chart has its own parts"),
+    ("chart.nameOverride fullnameOverride namespaceOverride rbac", false, OWN_PODS),
+    ("chart.serviceAccount.create name automountServiceAccountToken labels", false, OWN_PODS),
+    ("chart.imagePullSecrets networkPolicy serviceMonitor sidecar ingress", true, "not copied; see Skald's values"),
     (
         "chart.*.affinity nodeSelector tolerations topologySpreadConstraints priorityClassName pod* extraVolume*",
         true,
         "not copied; see defaults in Skald's values",
     ),
-    ("chart", false, "it is about Loki's own pods"),
+];
+
+const OWN_PODS: &str = "it is about Loki's own pods";
+/// The sections for Loki's pods, and why some of their values are needless.
+const PARTS: &str = "chart.global loki singleBinary write read backend ingester distributor querier queryFrontend queryScheduler indexGateway compactor ruler tableManager patternIngester overridesExporter bloom*";
+const OF_PARTS: &[(&str, &str)] = &[
+    ("replicas maxUnavailable enabled kind", "the chart has its own parts"),
+    ("resources", "`size` sets the resources"),
+    ("image persistence autoscaling zoneAwareReplication *Probe *ecurityContext terminationGracePeriodSeconds", OWN_PODS),
+    (
+        "annotations service serviceLabels serviceAnnotations clusterDomain dnsService dnsNamespace useTestSchema configStorageType",
+        OWN_PODS,
+    ),
 ];
 
 /// Moves the keys of a values file to their places, and those that win to the end.
@@ -87,9 +107,13 @@ pub fn convert(conversion: &mut Conversion) {
     tenants(conversion);
     conversion.add("agent.enabled", false, None);
     for at in conversion.open(CHART) {
-        match OTHERS.iter().find(|(pattern, ..)| is_within(&conversion.key(at).path, pattern)).expect("the last fits all") {
-            (_, true, why) => conversion.unsupported(at, why),
-            (_, false, why) => conversion.needless(at, why),
+        let path = &conversion.key(at).path;
+        let other = OTHERS.iter().find(|(pattern, ..)| is_within(path, pattern));
+        let of_part = OF_PARTS.iter().find(|(names, _)| is_within(path, PARTS) && is_within(&path[2..], names));
+        match (other, of_part) {
+            (Some((_, true, why)), _) => conversion.unsupported(at, why),
+            (Some((_, false, why)), _) | (None, Some((_, why))) => conversion.needless(at, why),
+            (None, None) => conversion.unknown(at),
         }
     }
     conversion

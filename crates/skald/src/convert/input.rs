@@ -1,6 +1,6 @@
 //! Reads files into keys: finds out what each one is, and takes Loki's files out of Kubernetes objects.
 
-use super::{ConvertError, helm};
+use super::{ConvertError, helm, overrides};
 use base64::Engine;
 use regex::{Captures, Regex};
 use serde_json::{Map, Value};
@@ -37,8 +37,19 @@ pub struct Input {
     /// Of two keys with one path, the later counts.
     pub keys: Vec<Key>,
     pub has_config: bool,
-    pub has_overrides: bool,
     pub has_values: bool,
+    pub overrides: Vec<OverridesSource>,
+    /// Whether a container among the Kubernetes objects has a flag about overrides or periods.
+    pub has_retention_flags: bool,
+}
+
+/// Where overrides were found.
+#[derive(Debug)]
+pub enum OverridesSource {
+    /// A file that the user gave. It may be a copy under any name.
+    Argument,
+    /// What Loki's pods get as a file of this name. Loki need not read it.
+    Mounted(String),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,9 +66,10 @@ struct Document {
 }
 
 pub fn read(files: &[File]) -> Result<Input, ConvertError> {
+    let mut input = Input::default();
     let mut documents = Vec::new();
     for file in files {
-        documents.extend(documents_of(file)?);
+        documents.extend(documents_of(file, &mut input)?);
     }
     documents.sort_by_key(|document| document.kind);
     documents.dedup_by(|one, two| one.root == two.root);
@@ -65,8 +77,8 @@ pub fn read(files: &[File]) -> Result<Input, ConvertError> {
         return Err(wrong(&two.name, format!("is of the same kind as {}: merge them, or give only one", one.name)));
     }
     let has = |kind| documents.iter().any(|document| document.kind == kind);
-    let (has_config, has_overrides, has_values) = (has(Kind::Config), has(Kind::Overrides), has(Kind::Values));
-    let mut input = Input { keys: Vec::new(), has_config, has_overrides, has_values };
+    input.has_config = has(Kind::Config);
+    input.has_values = has(Kind::Values);
     for Document { name, kind, root } in documents {
         let mut keys = Vec::new();
         flatten(root, &mut Vec::new(), &mut keys);
@@ -74,13 +86,18 @@ pub fn read(files: &[File]) -> Result<Input, ConvertError> {
             Kind::Values => helm::place(&mut keys),
             Kind::Config => {}
             Kind::Overrides => {
-                if !has_config && !has_values && keys.iter().any(|key| key.path.get(2).is_some_and(|name| name.starts_with("retention_"))) {
+                if !input.has_config
+                    && !input.has_values
+                    && keys.iter().any(|key| key.path.get(2).is_some_and(|name| name.starts_with("retention_")))
+                {
                     return Err(wrong(&name, "sets retention, so Loki's configuration must say whether that is enforced: give both files"));
                 }
                 keys.iter_mut().filter(|key| key.path[0] != "overrides").for_each(|key| key.path.insert(0, "runtime".to_owned()));
             }
         }
-        input.has_overrides |= keys.iter().any(|key| key.path[0] == "overrides");
+        if kind == Kind::Values && keys.iter().any(|key| key.path[0] == "overrides") {
+            input.overrides.push(OverridesSource::Mounted(helm::OVERRIDES_FILE.to_owned()));
+        }
         input.keys.append(&mut keys);
     }
     Ok(input)
@@ -90,12 +107,16 @@ fn wrong(place: &str, why: impl Into<String>) -> ConvertError {
     ConvertError::Input { place: place.to_owned(), why: why.into() }
 }
 
-fn documents_of(file: &File) -> Result<Vec<Document>, ConvertError> {
+fn documents_of(file: &File, input: &mut Input) -> Result<Vec<Document>, ConvertError> {
     let mut found = Vec::new();
     for root in parse(file)? {
         if root.contains_key("apiVersion") && root.contains_key("kind") {
-            unwrap_object(&file.name, &root, &mut found)?;
+            unwrap_object(&file.name, &root, &mut found, input)?;
+            input.has_retention_flags |= has_retention_flags(&Value::Object(root));
         } else if let Some(kind) = kind_of(&root) {
+            if kind == Kind::Overrides {
+                input.overrides.push(OverridesSource::Argument);
+            }
             found.push(Document { name: file.name.clone(), kind, root });
         } else if !root.is_empty() {
             return Err(wrong(&file.name, "is neither Loki's configuration, nor its runtime overrides, nor values of its Helm chart"));
@@ -116,9 +137,9 @@ fn kind_of(root: &Map<String, Value>) -> Option<Kind> {
 }
 
 /// Finds Loki's files in a ConfigMap, a Secret or a list of objects. Anything else in them is passed over.
-fn unwrap_object(name: &str, object: &Map<String, Value>, found: &mut Vec<Document>) -> Result<(), ConvertError> {
+fn unwrap_object(name: &str, object: &Map<String, Value>, found: &mut Vec<Document>, input: &mut Input) -> Result<(), ConvertError> {
     for item in object.get("items").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object) {
-        unwrap_object(name, item, found)?;
+        unwrap_object(name, item, found, input)?;
     }
     let is_secret = object.get("kind").is_some_and(|kind| kind == "Secret");
     for (section, is_encoded) in [("data", is_secret), ("stringData", false)] {
@@ -133,11 +154,25 @@ fn unwrap_object(name: &str, object: &Map<String, Value>, found: &mut Vec<Docume
             for root in parse(&file)? {
                 // Loki's chart renders this file also if there are no overrides.
                 let kind = if root.is_empty() && key.starts_with("runtime") { Some(Kind::Overrides) } else { kind_of(&root) };
+                if kind == Some(Kind::Overrides) {
+                    input.overrides.push(OverridesSource::Mounted(key.clone()));
+                }
                 found.extend(kind.map(|kind| Document { name: file.name.clone(), kind, root }));
             }
         }
     }
     Ok(())
+}
+
+fn has_retention_flags(object: &Value) -> bool {
+    match object {
+        Value::Array(items) => items.iter().any(has_retention_flags),
+        Value::Object(section) => section.iter().any(|(name, value)| match name.as_str() {
+            "args" | "command" => overrides::HINT.is_match(&value.to_string()),
+            _ => has_retention_flags(value),
+        }),
+        _ => false,
+    }
 }
 
 /// The documents of a file that are sections.

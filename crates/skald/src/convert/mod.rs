@@ -8,6 +8,7 @@ mod check;
 mod conversion;
 mod helm;
 mod input;
+mod overrides;
 mod report;
 mod retention;
 mod rules;

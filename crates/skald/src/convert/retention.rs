@@ -42,7 +42,7 @@ pub fn convert(conversion: &mut Conversion) {
         table_manager(conversion);
     }
     deletes(conversion, is_enforced);
-    limits(conversion, "limits_config.retention_*").into_iter().for_each(|at| conversion.unsupported(at, "it is no key of Loki's"));
+    limits(conversion, "limits_config.retention_*").into_iter().for_each(|at| conversion.unknown(at));
 }
 
 /// The open keys within `pattern`, in `limits_config` and in overrides.
@@ -97,7 +97,7 @@ fn deletes(conversion: &mut Conversion, is_enforced: bool) {
     limits(conversion, "limits_config.allow_deletes").into_iter().for_each(|at| conversion.unsupported(at, "set deletion_mode instead"));
 }
 
-/// Comments out all periods if one of them could not be converted, or may be in overrides that were not given.
+/// Comments out all periods, unless every source of them was seen and converted.
 pub fn hold_unless_whole(conversion: &mut Conversion) {
     let is_lost = |(at, fate): (usize, &Option<Fate>)| {
         let path = as_limit(&conversion.key(at).path);
@@ -106,18 +106,21 @@ pub fn hold_unless_whole(conversion: &mut Conversion) {
         let is_dropped = matches!(fate, Some(Fate::Unsupported(_))) || *fate == Some(Fate::Needless(NOT_IN_USE.to_owned()));
         may_be_period && is_dropped
     };
-    let why = match conversion.fates.iter().enumerate().any(is_lost) {
-        true => "one of its settings could not be converted, and may keep some logs longer",
-        false if super::switch::lacks_overrides(conversion) => "the overrides were not given, and may keep some tenants longer",
-        false => return,
-    };
     let is_period = |to: &[String]| is_within(&as_limit(to.strip_prefix(&["config".to_owned()]).unwrap_or(to)), PERIODS);
-    let mut has_held = false;
+    if !conversion.settings.iter().any(|(to, setting)| is_period(to) && setting.held.is_none()) {
+        return;
+    }
+    let lost = conversion.fates.iter().enumerate().position(is_lost).map(|at| conversion.key(at).name.clone());
+    let Some(source) = lost.or_else(|| super::overrides::unread_source(conversion)) else {
+        return conversion.warn(
+            "Retention is on, with the periods in these files. If Loki gets others by a flag, such as -runtime-config.file, add them before Skald starts.",
+        );
+    };
     for (_, setting) in conversion.settings.iter_mut().filter(|(to, setting)| is_period(to) && setting.held.is_none()) {
-        (setting.held, has_held) = (Some(IN_DOUBT), true);
+        setting.held = Some(IN_DOUBT);
         setting.from.into_iter().for_each(|at| conversion.fates[at] = Some(Fate::Kept(format!("commented out: {IN_DOUBT}"))));
     }
-    if has_held {
-        conversion.warn(format!("All retention is commented out, since {why}."));
-    }
+    conversion.warn(format!(
+        "All retention is commented out, since {source} was not converted, and may keep some logs longer. Turn it on once every tenant has the period that it has in Loki."
+    ));
 }

@@ -1,7 +1,7 @@
 //! What becomes of each of Loki's keys that can be judged alone.
 
 use super::conversion::{Conversion, NOT_IN_USE, Path, is_off, is_within, path};
-use Rule::{Held, Keep, Move, Needless, Unsupported};
+use Rule::{Held, Keep, Move, Needless, Unknown, Unsupported};
 
 #[derive(Debug, Clone, Copy)]
 enum Rule {
@@ -13,6 +13,7 @@ enum Rule {
     Move(&'static str),
     Needless(&'static str),
     Unsupported(&'static str),
+    Unknown,
 }
 
 pub const AT_THE_SWITCH: &str = "turn it on when Loki's ruler stops";
@@ -40,6 +41,8 @@ const RULES_FOR_CHART: &[(&str, Rule)] = &[
 ];
 
 /// The first pattern that a key lies [within](is_within) counts. A tenant's overrides count as `limits_config`.
+///
+/// A whole section is needless only if it sets up a part that Skald does not have. Elsewhere, keys are listed.
 const RULES_OF_KEYS: &[(&str, Rule)] = &[
     ("auth_enabled", Keep),
     ("target", Needless("`skald serve` runs every role, and a cluster has a program for each")),
@@ -50,9 +53,9 @@ const RULES_OF_KEYS: &[(&str, Rule)] = &[
     ("memberlist", RING),
     ("schema_config table_manager", INDEX),
     ("pattern_ingester", Needless("patterns are found at query time")),
-    ("runtime", NO_TUNING),
+    ("runtime.configs multi_kv_config", NO_TUNING),
     ("runtime_config.period", Move("runtime_config.period")),
-    ("runtime_config", OVERRIDES),
+    ("runtime_config.file", OVERRIDES),
     // The server.
     ("server.http_listen_address http_listen_port grpc_listen_address grpc_listen_port log_level log_format", Keep),
     ("server.graceful_shutdown_timeout http_server_read_timeout http_server_idle_timeout http_server_write_timeout", Keep),
@@ -67,7 +70,8 @@ const RULES_OF_KEYS: &[(&str, Rule)] = &[
     ("server.tls_*", Unsupported("Skald always uses TLS 1.2 or 1.3, with ciphers of its own choice")),
     ("server.http_path_prefix", Unsupported("let a proxy take the prefix off")),
     ("server.proxy_protocol_enabled", NO_FEATURE),
-    ("server.grpc_* http_* log_* register_instrumentation report_grpc_* cluster_validation", NO_TUNING),
+    ("server.grpc_server_* *_listen_network grpc_listen_conn_limit http_server_read_header_timeout", NO_TUNING),
+    ("server.log_source_ips_* log_request_* register_instrumentation report_grpc_* cluster_validation", NO_TUNING),
     // Places and rings.
     ("common.replication_factor", Move("ring.replication_factor")),
     ("common.ring.replication_factor", Move("ring.replication_factor")),
@@ -77,30 +81,40 @@ const RULES_OF_KEYS: &[(&str, Rule)] = &[
     ("ingester.lifecycler", RING),
     ("*.ring *_ring", RING),
     ("common.instance_*", RING),
-    ("common.*", NO_TUNING),
+    ("common.path_prefix persist_tokens compactor_address compactor_grpc_address", NO_TUNING),
+    ("common.storage.type bucketNames filesystem hedging congestion_control use_thanos_objstore", NO_TUNING),
+    ("common.storage.object_store.type storage_prefix filesystem", NO_TUNING),
     ("chunk_store_config.max_look_back_period", Move("limits_config.max_query_lookback")),
     ("chunk_store_config query_range", CACHES),
     ("storage_config.*cache*", CACHES),
     ("storage_config.*shipper boltdb bigtable cassandra grpc_store", INDEX),
-    ("storage_config.*", NO_TUNING),
+    ("storage_config.filesystem hedging congestion_control use_thanos_objstore object_prefix", NO_TUNING),
+    ("storage_config.max_chunk_batch_size max_parallel_get_chunk disable_broad_index_queries", NO_TUNING),
+    ("storage_config.object_store.storage_prefix filesystem", NO_TUNING),
     // Writing.
     ("distributor.otlp_config", Keep),
     ("distributor.max_recv_msg_size max_decompressed_size max_inflight_bytes", MEMORY),
-    ("distributor.*", NO_TUNING),
+    ("distributor.push_worker_count rate_store write_failures_logging", NO_TUNING),
     ("ingester.chunk_* max_chunk_age flush_* concurrent_flushes sync_*", CHUNKS),
     ("ingester.wal", Needless("Skald always has a log, in its own data directory")),
-    ("ingester.*", NO_TUNING),
+    ("ingester.max_transfer_retries autoforget_unhealthy index_shards max_returned_stream_errors max_dropped_streams", NO_TUNING),
+    ("ingester.query_store_max_look_back_period shutdown_marker_path owned_streams_check_interval", NO_TUNING),
     // Reading.
     ("querier.multi_tenant_queries_enabled per_request_limits_enabled tail_max_duration", Keep),
     ("querier.query_timeout", Move("limits_config.query_timeout")),
     ("querier.engine.timeout", Move("limits_config.query_timeout")),
     ("querier.max_concurrent", Needless("Loki counts parts of queries, Skald whole ones")),
-    ("querier.*", NO_TUNING),
+    ("querier.query_ingesters_within extra_query_delay", NO_TUNING),
+    ("querier.engine.max_look_back_period max_count_min_sketch_heap_size", NO_TUNING),
     ("frontend.log_queries_longer_than", Move("querier.log_queries_longer_than")),
-    ("frontend frontend_worker query_scheduler", SPLITS),
+    ("frontend.max_outstanding_per_tenant scheduler_* instance_* grpc_client_config querier_forget_delay", SPLITS),
+    ("frontend.compress_responses encoding tail_proxy_url tail_tls_config downstream_url address port", NO_TUNING),
+    ("frontend_worker query_scheduler", SPLITS),
     ("index_gateway bloom_* *_client kafka_config ingest_limits* block_* dataobj* query_engine internal_server", NO_PART),
     ("compactor.compaction_interval retention_delete_delay delete_request_cancel_period", Keep),
-    ("compactor.*", NO_TUNING),
+    ("compactor.working_directory shared_store* delete_request_store* delete_batch_size delete_max_interval", NO_TUNING),
+    ("compactor.apply_retention_interval retention_delete_worker_count retention_table_timeout retention_backoff_config", NO_TUNING),
+    ("compactor.max_compaction_parallelism upload_parallelism tables_to_compact skip_latest_n_tables", NO_TUNING),
     // Rules.
     ("ruler.storage", RULES),
     ("ruler_storage", RULES),
@@ -145,7 +159,7 @@ pub fn convert(conversion: &mut Conversion) {
     let rule_of = |at: usize| {
         let path = as_limit(&conversion.key(at).path);
         let found = for_chart.iter().chain(RULES_OF_KEYS).find(|(pattern, _)| is_within(&path, pattern));
-        (at, found.map_or(Unsupported("it is no key that Skald knows of Loki"), |(_, rule)| *rule))
+        (at, found.map_or(Unknown, |(_, rule)| *rule))
     };
     let mut open: Vec<(usize, Rule)> = conversion.open("*").into_iter().map(rule_of).collect();
     // A key's own name wins over an older one.
@@ -164,6 +178,7 @@ fn apply(conversion: &mut Conversion, at: usize, rule: Rule) {
         Held => conversion.keep(at, Some(AT_THE_SWITCH)),
         Move(_) if key.path[0] == "overrides" => conversion.unsupported(at, "it cannot be set for one tenant"),
         Move(to) => conversion.put(at, path(&format!("config.{to}")), key.value.clone(), None),
+        Unknown => conversion.unknown(at),
         Needless(why) => conversion.needless(at, why),
         Unsupported(why) => conversion.unsupported(at, why),
     }

@@ -34,6 +34,8 @@ enum Field {
     /// Skald reads it from this variable.
     Credential(&'static str),
     Unsupported(&'static str),
+    /// Of Loki's client.
+    Tuning,
 }
 
 /// Names as in Loki's own clients, in those from Thanos, and in its chart.
@@ -64,6 +66,11 @@ const FIELDS: &[(Store, &str, Field)] = &[
     (Store::Azure, "client_secret", Credential("AZURE_CLIENT_SECRET")),
     (Store::Azure, "tenant_id", Credential("AZURE_TENANT_ID")),
     (Store::Azure, "endpoint_suffix endpointSuffix", Field::Unsupported("set storage.azure.endpoint to the account's URL")),
+    (Store::S3, "backoff_config max_retries", Field::Tuning),
+    (Store::S3, "http_config http.timeout *_timeout max_*", Field::Tuning),
+    (Store::Gcs, "chunk_buffer_size chunkBufferSize request_timeout requestTimeout enable_http2 enableHttp2", Field::Tuning),
+    (Store::Gcs, "enable_opencensus enable_retries max_retries", Field::Tuning),
+    (Store::Azure, "*_buffer_size upload_buffer_count request_timeout requestTimeout max_retries *_retry_delay", Field::Tuning),
 ];
 
 /// Where Skald's data directory is, so that it is none of Loki's.
@@ -138,7 +145,8 @@ fn convert_store(conversion: &mut Conversion, store: Store, fields: &Fields) {
         let value = conversion.key(at).value.clone();
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         match field {
-            None => conversion.needless(at, "Skald needs no such setting"),
+            None => conversion.unknown(at),
+            Some(Field::Tuning) => conversion.needless(at, "Skald needs no such setting"),
             Some(_) if is_off(&value) => conversion.needless(at, NOT_IN_USE),
             Some(Bucket) => target.put_bucket(conversion, at, &text),
             Some(Url) => target.put_url(conversion, at, &text),

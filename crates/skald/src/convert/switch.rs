@@ -18,12 +18,6 @@ pub fn prepare(conversion: &mut Conversion) {
     }
 }
 
-/// Whether Loki reads overrides from a file that was not given.
-pub fn lacks_overrides(conversion: &Conversion) -> bool {
-    let names_file = ["runtime_config.file", "limits_config.per_tenant_override_config"].iter().any(|key| conversion.find(key).is_some());
-    names_file && !conversion.input.has_overrides
-}
-
 /// Has the configuration name the file with the overrides. Returns whether there is to be one.
 pub fn name_overrides(conversion: &mut Conversion, file: &str) -> bool {
     let has_file = conversion.input.has_config && !conversion.is_helm() && conversion.settings.keys().any(|to| to[0] == "overrides");
@@ -43,8 +37,8 @@ pub fn warn(conversion: &mut Conversion) {
     let has_rules = conversion.input.keys.iter().any(|key| ["ruler", "ruler_storage"].contains(&key.path[0].as_str()));
     let warnings = [
         (
-            lacks_overrides(conversion),
-            "Loki reads overrides from a file that was not given. Name it after the configuration to convert it too.",
+            super::overrides::lacks_file(conversion),
+            "Loki reads overrides from a file that was not given. Name it after the configuration to convert it too; merge several into one.",
         ),
         (
             has("config.storage.url"),

@@ -190,7 +190,8 @@ fn the_report_gives_reasons_and_warnings() {
         ("compose", "-config.expand-env, and set BUCKET, HTTP_PORT, LOG_LEVEL, RETENTION."),
         ("ruler", "or alerts fire twice"),
         ("ruler", "RULER_REMOTE_WRITE_CLIENTS_MIMIR_BASIC_AUTH_PASSWORD"),
-        ("dump", " 0 unsupported\n"),
+        ("dump", "unsupported  limits_config.some_later_feature_enabled"),
+        ("dump", " 1 unsupported\n"),
     ] {
         let report = of_sample(name).report;
         assert!(report.contains(want), "{want} in {report}");
@@ -212,6 +213,61 @@ fn no_period_is_in_force_unless_all_are() {
     ] {
         let result = converted(texts);
         assert!(!has_retention(&result) && !result.output.contains("retention_size"), "{result:#?}");
+    }
+}
+
+#[test]
+fn retention_is_on_only_if_every_source_of_overrides_was_converted() {
+    let on = "compactor: {retention_enabled: true}, limits_config: {retention_period: 7d}";
+    let long = "overrides: {audit: {retention_period: 365d}}";
+    let pod = "{apiVersion: v1, kind: Pod, spec: {containers: [{args: [-runtime-config.file=/o.yaml]}]}}";
+    let mounted = "{apiVersion: v1, kind: ConfigMap, data: {runtime-config.yaml: '{}'}}";
+    for (texts, want) in [
+        (&["{ON, runtime_config: {file: /o.yaml}}", long][..], true),
+        (&["{ON, runtime_config: {file: /etc/runtime-config.yaml}}", mounted], true),
+        (&["{loki: {ON, runtimeConfig: {LONG}}, global: {extraArgs: [-config.expand-env=true]}, write: {image: {tag: a}}}"], true),
+        (&["{loki: {config: 'a template'}}", "{ON}"], true),
+        (&["{ON}", "overrides: {a: {later_limit: 1}}"], true),
+        (&["{loki: {ON}, runtimeConfig: {LONG}}"], false),
+        (&["{loki: {ON, runtimeConfig: 'LONG'}}"], false),
+        (&["{loki: {ON, runtimeConfig: {LONG}, runtime_config: {file: /o.yaml}}}"], false),
+        (&["{loki: {ON, config: 'a template'}}"], false),
+        (&["{loki: {ON, existingSecretForConfig: mine}}"], false),
+        (&["{loki: {ON}, global: {extraArgs: [-runtime-config.file=/o.yaml]}}"], false),
+        (&["{loki: {ON}, backend: {extraArgs: [-limits.per-user-override-config=/o.yaml]}}"], false),
+        (&["{loki: {ON}, backend: {extraArgs: {store.retention: 365d}}}"], false),
+        (&["{loki: {ON}, backend: {extraArgs: [$(FLAG)]}}"], false),
+        (&["{loki: {ON}, extraObjects: [{data: {o.yaml: 'LONG'}}]}"], false),
+        (&["{loki: {ON}, teams: {audit: {days: 365}}}"], false),
+        (&["{ON, runtime_config: {file: '/a.yaml,/b.yaml'}}", long], false),
+        (&["{ON, runtime_config: {file: '${FILES}'}}", long], false),
+        (&["{ON, runtime_config: {url: 'http://host'}}"], false),
+        (&["{ON, runtime_config: {file: /o.yaml}}", mounted], false),
+        (&["{ON}\n---\nPOD"], false),
+    ] {
+        let texts = Vec::from_iter(texts.iter().map(|text| text.replace("LONG", long).replace("ON", on).replace("POD", pod)));
+        let result = converted(&Vec::from_iter(texts.iter().map(String::as_str)));
+        assert_eq!(has_retention(&result), want, "{texts:?}\n{}", result.report);
+        assert_eq!(result.report.contains("All retention is commented out"), !want, "{texts:?}");
+    }
+}
+
+#[test]
+fn an_unknown_key_is_unsupported_whatever_its_value() {
+    let sections = ["server", "common", "storage_config", "distributor", "ingester", "querier", "frontend", "compactor", "limits_config"];
+    let others = [
+        "{auth_enabled: true, KEY}",
+        "{overrides: {}, KEY}",
+        "{loki: {}, KEY}",
+        "write: {KEY}",
+        "storage_config: {aws: {bucketnames: logs, KEY}}",
+    ];
+    let texts = sections.map(|section| format!("{{auth_enabled: true, {section}: {{KEY}}}}"));
+    for text in texts.iter().map(String::as_str).chain(others) {
+        for key in ["novel: 5", "novel: 0", "novel: {enabled: false}"] {
+            let report = converted(&[&text.replace("KEY", key)]).report;
+            assert!(report.lines().any(|line| line.starts_with("unsupported") && line.contains("novel")), "{text}\n{report}");
+        }
     }
 }
 
