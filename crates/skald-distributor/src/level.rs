@@ -75,9 +75,9 @@ impl<'a> LevelDetector<'a> {
         let field = if json::looks_like_object(line) {
             json::find(line, &self.fields, self.json_depth_max)
         } else {
-            logfmt::find(line, &self.fields)
+            logfmt::find(line, &self.fields).and_then(parse)
         };
-        field.and_then(parse).unwrap_or_else(|| text::find(line))
+        field.unwrap_or_else(|| text::find(line))
     }
 }
 

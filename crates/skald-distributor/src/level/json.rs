@@ -1,5 +1,6 @@
-use super::Fields;
+use super::{Fields, parse};
 use memchr::{memchr, memchr2, memchr3};
+use skald_model::Level;
 
 /// Whether the trimmed line starts and ends with braces.
 pub(super) fn looks_like_object(line: &[u8]) -> bool {
@@ -7,20 +8,22 @@ pub(super) fn looks_like_object(line: &[u8]) -> bool {
     line.len() >= 2 && line[0] == b'{' && line[line.len() - 1] == b'}'
 }
 
-/// The first string, in the order of the document, whose key is one of `fields`, in objects nested at most `depth_max` deep.
+/// The level in the first string, in the order of the document, whose key is one of `fields`, in objects nested at most `depth_max` deep.
+/// A number in the top-level field `level` counts too. After it, only a top-level string that names a level wins over it.
 ///
 /// Stops at malformed input. Objects inside arrays are not searched, so all ancestors are objects and a depth counter replaces recursion.
-pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>, depth_max: usize) -> Option<&'a [u8]> {
+pub(super) fn find(line: &[u8], fields: &Fields<'_>, depth_max: usize) -> Option<Level> {
     let mut cursor = Cursor { line, at: 0 };
     cursor.skip_blanks();
     cursor.at += 1;
     let mut depth = 1;
+    let mut numeric = None;
     loop {
         match cursor.skip_to_member()? {
             b'}' => {
                 depth -= 1;
                 if depth == 0 {
-                    return None;
+                    return numeric;
                 }
                 cursor.at += 1;
             }
@@ -30,7 +33,10 @@ pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>, depth_max: usize) ->
                     b'"' => {
                         let value = cursor.string()?;
                         if fields.exact(key).is_some() {
-                            return Some(value);
+                            let named = parse(value);
+                            if numeric.is_none() || (depth == 1 && named.is_some()) {
+                                return named;
+                            }
                         }
                     }
                     b'{' if depth < depth_max => {
@@ -38,11 +44,30 @@ pub(super) fn find<'a>(line: &'a [u8], fields: &Fields<'_>, depth_max: usize) ->
                         cursor.at += 1;
                     }
                     b'{' | b'[' => cursor.skip_nested()?,
-                    _ => cursor.at += memchr2(b',', b'}', &line[cursor.at..])?,
+                    _ => {
+                        let start = cursor.at;
+                        cursor.at += memchr2(b',', b'}', &line[start..])?;
+                        if depth == 1 && key == b"level" && fields.exact(key).is_some() {
+                            numeric = numeric.or(of_number(&line[start..cursor.at]));
+                        }
+                    }
                 }
             }
             _ => return None,
         }
+    }
+}
+
+/// The levels of pino and bunyan.
+fn of_number(text: &[u8]) -> Option<Level> {
+    match text.trim_ascii_end() {
+        b"10" => Some(Level::Trace),
+        b"20" => Some(Level::Debug),
+        b"30" => Some(Level::Info),
+        b"40" => Some(Level::Warn),
+        b"50" => Some(Level::Error),
+        b"60" => Some(Level::Fatal),
+        _ => None,
     }
 }
 

@@ -98,6 +98,25 @@ fn json_fields_tell_the_level() {
 }
 
 #[test]
+fn the_numbers_of_pino_and_bunyan_tell_the_level() {
+    for (line, want) in [
+        (r#"{"level":10}"#, "trace"),
+        (r#"{ "level" : 20 }"#, "debug"),
+        (r#"{"level":30,"msg":"no error"}"#, "info"),
+        (r#"{"level":40,"err":{"severity":"FATAL"}}"#, "warn"),
+        (r#"{"name":"web","pid":60,"level":50,"msg":"refused","v":0}"#, "error"),
+        (r#"{"level":60,"severity":"high"}"#, "fatal"),
+        (r#"{"level":50,"severity":"critical"}"#, "critical"),
+        (r#"{"level":500}"#, "unknown"),
+        (r#"{"level":50.5}"#, "unknown"),
+        (r#"{"battery":{"level":50}}"#, "unknown"),
+        (r#"{"severity":50}"#, "unknown"),
+    ] {
+        check(line, want);
+    }
+}
+
+#[test]
 fn depth_of_json_may_be_unlimited_without_using_the_stack() {
     let limits = Limits { log_level_from_json_max_depth: 0, ..Limits::default() };
     let detector = LevelDetector::new(&limits).expect("on");
