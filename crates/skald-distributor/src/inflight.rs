@@ -131,16 +131,25 @@ impl Reservation {
     ///
     /// # Errors
     /// [`PushFailure::Busy`] if that would exceed the limit, or [`PushFailure::BackfillBusy`]; the reservation is unchanged. [`PushFailure::Stopped`] as in
-    /// [`Reservation::check_caller`].
+    /// [`Reservation::check_caller`]. [`PushFailure::TooLarge`] for backfill that would not fit even alone.
     pub fn grow(&mut self, bytes: u64) -> Result<(), PushFailure> {
         self.check_caller()?;
         let now = self.owner.clock.monotonic();
         let mut state = self.owner.state.lock();
+        let mut own = self.bytes.saturating_add(bytes);
         if let Some(id) = &self.coming {
+            let body = state.coming.get_mut(id).ok_or(PushFailure::Busy)?;
+            own = own.saturating_add(body.bytes);
             // Record progress first, so that the body cannot evict itself.
-            state.coming.get_mut(id).ok_or(PushFailure::Busy)?.moved = now;
+            body.moved = now;
         }
-        if self.is_backfill && state.used.saturating_add(bytes) > self.owner.max / 2 {
+        let backfill_max = self.owner.max / 2;
+        if self.is_backfill && own > backfill_max {
+            return Err(PushFailure::TooLarge(format!(
+                "this backfill needs more than {backfill_max} bytes of memory, half of distributor.max_inflight_bytes; send smaller pushes"
+            )));
+        }
+        if self.is_backfill && state.used.saturating_add(bytes) > backfill_max {
             return Err(PushFailure::BackfillBusy);
         }
         state.take(bytes, self.owner.max, now)?;

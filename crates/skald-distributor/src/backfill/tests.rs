@@ -79,14 +79,12 @@ fn backfill_and_live_pushes_have_a_rate_each() {
 
 #[test]
 fn under_pressure_backfill_gets_429_while_live_pushes_pass() {
-    let server = Server::with_config(allowed(), DistributorConfig { max_inflight_bytes: ByteSize(100_000), ..Default::default() });
+    let server = Server::new(allowed());
     server.ingester.answer_with(|_, batch| if batch.is_backfill { Err(PushError::under_pressure("no room", 1, 1)) } else { Ok(()) });
-    for (bytes, want) in [(55_000, "max_inflight_bytes"), (1, "no room")] {
-        let [backfill, live] = ["true", ""].map(|mark| send(&server, mark, &[(0, &"x".repeat(bytes), "")]));
-        assert_eq!((backfill.status, live.status), (429, 204));
-        assert!(backfill.headers["retry-after"] == "1" && backfill.body.contains(want), "{}", backfill.body);
-    }
-    server.check_metric(r#"skald_distributor_backfill_refused_total{reason="pressure",tenant="t"} 2"#);
+    let [backfill, live] = ["true", ""].map(|mark| send(&server, mark, &[(0, "x", "")]));
+    assert_eq!((backfill.status, live.status), (429, 204));
+    assert!(backfill.headers["retry-after"] == "1" && backfill.body.contains("no room"), "{}", backfill.body);
+    server.check_metric(r#"skald_distributor_backfill_refused_total{reason="pressure",tenant="t"} 1"#);
     assert!(!server.metrics().contains("skald_discarded_samples_total{"));
 }
 
@@ -96,4 +94,16 @@ fn a_stream_policy_holds_for_backfill() {
         let server = Server::new(allowed()).granted(granted);
         assert_eq!((send(&server, "true", &[(-YEAR, "x", "")]).status, server.stored().len()), want);
     }
+}
+
+#[test]
+fn backfill_that_never_fits_into_memory_gets_413() {
+    let server = Server::with_config(allowed(), DistributorConfig { max_inflight_bytes: ByteSize(100_000), ..Default::default() });
+    let line = "x".repeat(55_000);
+    let packed = snap::raw::Encoder::new().compress_vec(line.as_bytes()).expect("it is small");
+    let headers = [("content-type", "application/x-protobuf"), ("x-scope-orgid", "t"), ("x-skald-backfill", "true")];
+    for answer in [send(&server, "true", &[(0, &line, "")]), server.send("/loki/api/v1/push", &headers, packed)] {
+        assert!(answer.status == 413 && answer.body.contains("max_inflight_bytes"), "{} {}", answer.status, answer.body);
+    }
+    assert_eq!(send(&server, "", &[(0, &line, "")]).status, 204);
 }
