@@ -107,3 +107,16 @@ fn an_export_gives_the_same_entries_to_a_server_that_allows_backfill() {
         assert_eq!(stored(&target, start), stored(&source, start));
     }
 }
+
+#[test]
+fn a_batch_that_is_too_large_for_the_server_is_sent_in_halves() {
+    let server = Server::start(
+        "limits_config: {backfill_rate_mb: 10}\ndistributor: {max_inflight_bytes: 1MB, max_recv_msg_size: 200KB, max_decompressed_size: 800KB}",
+    );
+    let second = integration_tests::now_ns() / 1_000_000_000 - 60;
+    let text = Vec::from_iter((0..600).map(|number| format!("{second} {number:x>1000}"))).join("\n");
+    let [log, state] = ["app.log", "state.json"].map(|name| server.path().join(name).display().to_string());
+    std::fs::write(&log, &text).unwrap();
+    server.cli(&["import", &log, "--label=job=app", "--retries=0", "--state", &state]).ok();
+    assert!(server.cli(&["query", "{job=`app`}", "--forward", "--limit=0", "--output=raw"]).text().trim_end() == text);
+}

@@ -19,7 +19,7 @@ pub struct ImportArgs {
     /// File that records what is done; it is removed at the end [default: .skald-import-HASH.json].
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Size of a push before compression. Keep it below the server's ingestion_burst_size_mb.
+    /// Size of a push before compression. One that is too large for the server is sent again in halves.
     #[arg(long, default_value_t = 1 << 20, value_parser = clap::value_parser!(u32).range(1..=64 << 20))]
     pub batch_bytes: u32,
     /// How long to wait for an answer.

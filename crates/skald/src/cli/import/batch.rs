@@ -3,6 +3,7 @@
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
 use skald_model::{Day, Labels, Timestamp};
 use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
 
 /// Most UTC days in a push. A server takes 512.
 const DAYS_MAX: usize = 256;
@@ -12,53 +13,73 @@ pub const ADDED_LABELS: [&str; 4] = ["__stream_shard__", "__time_shard__", "__ba
 /// Entries gathered for one push.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The labels and the encoded message of each stream.
+    /// The labels of each stream, and their encoded field.
     streams: Vec<(Labels, Vec<u8>)>,
     places: HashMap<Labels, usize>,
-    /// The stream of the last entry.
-    place: usize,
+    entries: Vec<Entry>,
+    /// The encoded entries, one after another.
+    bytes: Vec<u8>,
+    labels_len: usize,
     days: BTreeSet<Day>,
-    len: usize,
-    entries: u64,
-    line_bytes: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    stream: usize,
+    at: Timestamp,
+    bytes: Range<usize>,
+    line_len: usize,
 }
 
 impl Batch {
     pub fn add(&mut self, labels: &Labels, at: Timestamp, line: &str, metadata: &[(impl AsRef<str>, impl AsRef<str>)]) {
-        if self.streams.get(self.place).is_none_or(|(last, _)| last != labels) {
-            self.place = self.place_of(labels);
-        }
-        let out = &mut self.streams[self.place].1;
-        let before = out.len();
+        let stream = match self.entries.last() {
+            Some(last) if self.streams[last.stream].0 == *labels => last.stream,
+            _ => self.place_of(labels),
+        };
+        let start = self.bytes.len();
         put_entry(
-            out,
+            &mut self.bytes,
             at,
             line,
             metadata.iter().map(|(name, value)| (pushed_name(name.as_ref(), labels).as_bytes(), value.as_ref().as_bytes())),
         );
-        self.len += out.len() - before;
+        self.entries.push(Entry { stream, at, bytes: start..self.bytes.len(), line_len: line.len() });
         self.days.insert(Day::of(at));
-        self.entries += 1;
-        self.line_bytes += line.len() as u64;
     }
 
     /// Whether a line of `len` bytes still fits. An empty batch takes any line.
     pub fn has_room(&self, len: usize, len_max: usize) -> bool {
-        self.entries == 0 || (self.len + len <= len_max && self.days.len() < DAYS_MAX)
+        self.entries.is_empty() || (self.labels_len + self.bytes.len() + len <= len_max && self.days.len() < DAYS_MAX)
     }
 
-    pub fn entries(&self) -> u64 {
-        self.entries
+    pub fn entries(&self) -> usize {
+        self.entries.len()
     }
 
-    pub fn line_bytes(&self) -> u64 {
-        self.line_bytes
+    /// The times of the entries that were added first and last.
+    pub fn ends(&self) -> Option<(Timestamp, Timestamp)> {
+        Some((self.entries.first()?.at, self.entries.last()?.at))
     }
 
-    /// Protobuf, compressed as a snappy block.
-    pub fn body(&self) -> Vec<u8> {
-        let mut request = Vec::with_capacity(self.len + 8 * self.streams.len());
-        self.streams.iter().for_each(|(_, stream)| put_bytes(&mut request, 1, stream));
+    pub fn line_bytes(&self, entries: Range<usize>) -> u64 {
+        self.entries[entries].iter().map(|entry| entry.line_len as u64).sum()
+    }
+
+    /// Some of the entries as protobuf, compressed as a snappy block.
+    pub fn body(&self, entries: Range<usize>) -> Vec<u8> {
+        let mut entries = Vec::from_iter(&self.entries[entries]);
+        entries.sort_by_key(|entry| entry.stream);
+        let mut request = Vec::with_capacity(self.labels_len + self.bytes.len() + 8 * self.streams.len());
+        for of_stream in entries.chunk_by(|one, two| one.stream == two.stream) {
+            let (_, labels) = &self.streams[of_stream[0].stream];
+            let entries_len: usize = of_stream.iter().map(|entry| entry.bytes.len()).sum();
+            put_head(&mut request, 1, labels.len() + entries_len);
+            request.extend_from_slice(labels);
+            for entry in of_stream {
+                request.extend_from_slice(&self.bytes[entry.bytes.clone()]);
+            }
+        }
         snap::raw::Encoder::new().compress_vec(&request).expect("a batch is far below the 4 GiB that snappy takes")
     }
 
@@ -66,7 +87,7 @@ impl Batch {
         *self.places.entry(labels.clone()).or_insert_with(|| {
             let mut stream = Vec::new();
             put_bytes(&mut stream, 1, labels.to_string().as_bytes());
-            self.len += stream.len();
+            self.labels_len += stream.len();
             self.streams.push((labels.clone(), stream));
             self.streams.len() - 1
         })

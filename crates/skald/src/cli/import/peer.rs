@@ -149,7 +149,6 @@ impl Side {
                 "\nAn import needs the scope write, and from a source also read. `skald whoami` shows what the credential may do."
             }
             (_, ClientError::Refused { status: 404, .. }) => "\nGive the server's address without /loki/api/v1 and what follows it.",
-            (Side::Target, ClientError::Refused { status: 413, .. }) => "\nLower --batch-bytes.",
             _ => "",
         }
     }

@@ -10,6 +10,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
 use skald_model::{Day, Timestamp};
+use std::ops::Range;
 use std::time::Duration;
 
 /// Characters of a refusal that are passed on. It may list many entries.
@@ -85,7 +86,12 @@ impl<'a> Target<'a> {
         if batch.entries() == 0 {
             return Ok(None);
         }
-        let body = batch.body();
+        self.push_entries(batch, 0..batch.entries())
+    }
+
+    /// What is too large for the server is sent in halves.
+    fn push_entries(&self, batch: &Batch, entries: Range<usize>) -> Result<Option<String>, ImportError> {
+        let body = batch.body(entries.clone());
         let mut headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"))]);
         headers.insert("x-skald-backfill", HeaderValue::from_static("true"));
         let refusal = self.peer.insist(|| match self.peer.client.post_with("/loki/api/v1/push", headers.clone(), &body) {
@@ -96,15 +102,21 @@ impl<'a> Target<'a> {
         self.peer.note_answer();
         match refusal {
             None => {
-                self.peer.report.add(batch.entries(), batch.line_bytes());
+                self.peer.report.add(entries.len() as u64, batch.line_bytes(entries));
                 Ok(None)
             }
             Some(error) if is_too_old(&error) => {
                 let why = "it refuses entries for their age, so it does not know backfill: upgrade it".to_owned();
                 Err(ImportError::Answer { side: Side::Target, why })
             }
+            Some(ClientError::Refused { status: 413, .. }) if entries.len() > 1 => {
+                let middle = entries.start.midpoint(entries.end);
+                let first = self.push_entries(batch, entries.start..middle)?;
+                let second = self.push_entries(batch, middle..entries.end)?;
+                Ok(first.or(second))
+            }
             // A single line that is too large for a push says nothing about the next ones.
-            Some(ClientError::Refused { status, body, .. }) if status == 400 || batch.entries() == 1 => {
+            Some(ClientError::Refused { body, .. }) => {
                 Ok(Some(body.lines().next().unwrap_or_default().chars().take(REFUSAL_LEN_MAX).collect()))
             }
             Some(error) => Err(self.peer.failed(error)),

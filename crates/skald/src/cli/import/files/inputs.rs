@@ -32,6 +32,17 @@ pub struct Version {
     pub modified: i64,
 }
 
+impl Input {
+    /// Whether both are named as the parts of one export.
+    pub fn is_of_same_export(&self, other: &Input) -> bool {
+        is_part(&self.path) && is_part(&other.path) && self.path.parent() == other.path.parent()
+    }
+}
+
+fn is_part(path: &Path) -> bool {
+    path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b"part-")
+}
+
 /// Each file once, in the order of `paths`.
 ///
 /// # Errors
@@ -102,8 +113,7 @@ fn export_state(folder: &Path) -> Option<ExportState> {
 impl Written {
     /// What `files` lack. Parts that were compressed since are only counted: their own format shows a cut.
     fn difference(&self, files: &[PathBuf]) -> io::Result<Option<String>> {
-        let parts =
-            Vec::from_iter(files.iter().filter(|path| path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b"part-")));
+        let parts = Vec::from_iter(files.iter().filter(|path| is_part(path)));
         if parts.len() < self.parts {
             return Ok(Some(format!("the export wrote {} parts, but only {} are there", self.parts, parts.len())));
         }

@@ -5,6 +5,7 @@ mod fields;
 mod format;
 mod inputs;
 mod ledger;
+mod order;
 mod reader;
 
 use super::error::ImportError;
@@ -20,12 +21,13 @@ use fields::Fields;
 use format::Options;
 use inputs::Input;
 use ledger::{Done, Ledger};
+use order::{Sequence, Turn};
 use parking_lot::Mutex;
 use reader::{Parcel, Reader};
 use skald_model::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::mpsc::{self, Receiver};
+use std::sync::mpsc::{self, Receiver, SyncSender};
 
 /// Most files that are read at once, unless `--workers` says so.
 const WORKERS_MAX: usize = 4;
@@ -68,10 +70,10 @@ pub fn run(target: &Client, args: &ImportArgs, cli: &Cli, console: &mut Console)
 fn read_and_push(inputs: &[&Input], reader: &Reader<'_>, target: &Target<'_>, workers: usize) {
     let total: Option<u64> = inputs.iter().map(|input| input.version.map(|version| version.len)).sum();
     let (sender, receiver) = mpsc::sync_channel(workers);
-    let (unread, receiver) = (&Mutex::new(inputs.iter()), &Mutex::new(receiver));
+    let (unread, receiver) = (&Mutex::new(inputs.chunk_by(|one, two| one.is_of_same_export(two))), &Mutex::new(receiver));
     std::thread::scope(|scope| {
         for sender in vec![sender; workers] {
-            scope.spawn(move || std::iter::from_fn(|| unread.lock().next()).for_each(|input| reader.read(input, &sender)));
+            scope.spawn(move || std::iter::from_fn(|| unread.lock().next()).for_each(|files| read_in_order(files, reader, &sender)));
         }
         for _ in 0..PUSHES_MIN.max(2 * workers) {
             scope.spawn(move || push_all(receiver, reader, target, total));
@@ -79,9 +81,21 @@ fn read_and_push(inputs: &[&Input], reader: &Reader<'_>, target: &Target<'_>, wo
     });
 }
 
+fn read_in_order<'a>(files: &[&'a Input], reader: &Reader<'_>, parcels: &SyncSender<(Parcel<'a>, Turn)>) {
+    let mut sequence = Sequence::default();
+    let mut send = |parcel: Parcel<'a>| {
+        let turn = sequence.next_turn(parcel.batch.ends());
+        parcels.send((parcel, turn)).expect("the receiver outlives the readers");
+    };
+    for input in files {
+        reader.read(input, &mut send);
+    }
+}
+
 /// Takes parcels until the readers have ended. After a failure it drops them, so that no reader waits for ever.
-fn push_all(parcels: &Mutex<Receiver<Parcel<'_>>>, reader: &Reader<'_>, target: &Target<'_>, total: Option<u64>) {
-    for parcel in std::iter::from_fn(|| parcels.lock().recv().ok()) {
+fn push_all(parcels: &Mutex<Receiver<(Parcel<'_>, Turn)>>, reader: &Reader<'_>, target: &Target<'_>, total: Option<u64>) {
+    for (parcel, turn) in std::iter::from_fn(|| parcels.lock().recv().ok()) {
+        turn.wait();
         reader.report.stop_at(reader.report.go_on().and_then(|()| push(&parcel, reader, target)));
         if let Some(total) = total {
             reader.report.set_share((reader.bytes_read.load(Ordering::Relaxed) as f64 / total.max(1) as f64).min(1.0));

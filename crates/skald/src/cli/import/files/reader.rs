@@ -16,7 +16,6 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::mpsc::SyncSender;
 
 /// Bytes that are read at a time. The first of them show the format.
 const READ_LEN: usize = 1 << 20;
@@ -65,7 +64,7 @@ struct Reading<'a> {
 
 impl Reader<'_> {
     /// Sends the batches of `input` that the state does not list as done, and reports what is wrong with the file.
-    pub fn read<'a>(&self, input: &'a Input, parcels: &SyncSender<Parcel<'a>>) {
+    pub fn read<'a>(&self, input: &'a Input, send: &mut impl FnMut(Parcel<'a>)) {
         if self.report.go_on().is_err() {
             return;
         }
@@ -73,7 +72,7 @@ impl Reader<'_> {
         let acknowledged = Arc::new(Mutex::new(Acknowledged::after(done)));
         let parcel = Parcel { batch: Batch::default(), input, lines: done..done, is_last: false, acknowledged };
         let mut reading = Reading { parcel, lost: Faulty::default(), doubtful: Faulty::default(), oldest: Timestamp::MAX };
-        let ended = self.read_lines(&mut reading, parcels);
+        let ended = self.read_lines(&mut reading, send);
         let Reading { parcel, lost, doubtful, oldest } = reading;
         self.oldest.fetch_min(oldest.0, Ordering::Relaxed);
         let path = input.path.display();
@@ -87,10 +86,10 @@ impl Reader<'_> {
             self.report.problem(format!("{path}: {why}"));
         }
         let is_last = ended.is_ok() && lost.lines == 0 && self.report.go_on().is_ok();
-        parcels.send(Parcel { is_last, ..parcel }).expect("the receiver outlives the readers");
+        send(Parcel { is_last, ..parcel });
     }
 
-    fn read_lines<'a>(&self, reading: &mut Reading<'a>, parcels: &SyncSender<Parcel<'a>>) -> Result<(), String> {
+    fn read_lines<'a>(&self, reading: &mut Reading<'a>, send: &mut impl FnMut(Parcel<'a>)) -> Result<(), String> {
         let (input, done) = (reading.parcel.input, reading.parcel.lines.start);
         let mut lines = self.open(input).map_err(|error| unreadable(&error, 0))?;
         let mut decoder =
@@ -98,7 +97,7 @@ impl Reader<'_> {
         for number in 1_u64.. {
             let Some(line) = lines.next().map_err(|error| unreadable(&error, number - 1))? else { break };
             if matches!(&line, Line::Text { text, .. } if !reading.parcel.batch.has_room(text.len(), self.batch_len)) {
-                parcels.send(reading.parcel.take()).expect("the receiver outlives the readers");
+                send(reading.parcel.take());
                 if self.report.go_on().is_err() {
                     return Ok(());
                 }
