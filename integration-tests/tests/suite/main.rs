@@ -15,6 +15,7 @@ mod config_checks;
 mod config_import;
 mod directions;
 mod dry_runs;
+mod equal_times;
 mod examples;
 mod export;
 mod export_command;

@@ -46,17 +46,24 @@ const NONE: Labels = {};
 /** A page of a log query, in the order of `direction`. It goes before queries that wait. */
 export async function fetchPage(page: PageRequest, signal: AbortSignal): Promise<Answer<Page>> {
   const { logql, range, direction, limit, cursor = "start", isInclusive } = page;
+  const from = { cursor, cursor_inclusive: isInclusive, cursor_by_arrival: true };
   const { data, warnings } = await query<Streams>(
     "loki/api/v1/query_range",
-    { query: logql, ...rangeParameters(range), direction, limit, cursor, cursor_inclusive: isInclusive },
+    { query: logql, ...rangeParameters(range), direction, limit, ...from },
     signal,
     { isUrgent: true },
   );
   const sign = direction === "forward" ? 1 : -1;
   const entries = entriesOf(data)
     .flat()
-    .sort((one, other) => (one.cursor < other.cursor ? -sign : sign));
+    .sort((one, other) => (one.cursor < other.cursor ? -sign : sign))
+    .map((entry) => ({ ...entry, cursor: withoutPlace(entry.cursor) }));
   return { data: { entries, hasMore: data.page.more }, warnings };
+}
+
+/** Lists and links need one name for an entry, and its place among those of its time depends on where paging began. */
+function withoutPlace(cursor: string): string {
+  return cursor.slice(0, 33) + cursor.slice(-32);
 }
 
 /** The entries of each stream, without cursors, for a query that cannot be paged. */

@@ -83,3 +83,26 @@ test("on a narrow screen the fields and the details are drawers", async ({ page,
   await expect(details(page)).toBeInViewport({ ratio: 1 });
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(800);
 });
+
+test("lines of one timestamp keep their order in the list, around a linked match, and live", async ({
+  page,
+  start,
+}) => {
+  const server = await start();
+  const at = `${Date.now() - 5000}000000`;
+  const frames = Array.from({ length: 9 }, (_, index) => `frame${index}`);
+  await server.push([{ stream: { service_name: "app" }, values: frames.map((line) => [at, line]) }]);
+  await page.goto(server.page("explore", { q: "frame4" }));
+  await rows(page).first().click();
+  await details(page).getByRole("button", { name: "Context" }).click();
+  await page.reload();
+  const context = page.getByRole("listbox", { name: "Context" });
+  await expect(context.getByRole("option")).toContainText(frames);
+  await expect(context.getByRole("option", { selected: true })).toContainText("frame4");
+
+  await page.goto(server.page("explore", { q: "frame" }));
+  await expect(rows(page)).toContainText(frames.toReversed());
+  await page.getByRole("button", { name: "Live" }).click();
+  await server.push([{ stream: { service_name: "app" }, values: [[at, "frame9"]] }]);
+  await expect(rows(page)).toContainText(["frame9", ...frames.toReversed()]);
+});

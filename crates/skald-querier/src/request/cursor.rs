@@ -6,21 +6,27 @@ use skald_model::Timestamp;
 use std::fmt;
 use std::str::FromStr;
 
-/// The first character of a cursor's text. Clients keep cursors in links, so another hash or order needs another version.
+/// The first character of a cursor's text. Clients keep cursors in links, so another hash needs another version.
 const VERSION: char = '1';
-/// Hexadecimal digits after the version.
+/// Hexadecimal digits after the version, without a place.
 const DIGITS: usize = 64;
+const PLACE_DIGITS: usize = 8;
+/// Where counting begins, up or down.
+pub(crate) const FIRST_PLACE: u32 = 1 << 31;
 /// Flipped in the text, so that times before 1970 sort first.
 const SIGN: u64 = 1 << 63;
 
-/// Orders entries by time, then by stream, then by content. It depends only on what makes an entry, not on where that is stored.
+/// Names an entry by its time, stream and content, wherever it is stored.
 ///
-/// The texts of cursors sort as the cursors do.
+/// The texts of the cursors of consecutive pages sort as their entries do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cursor {
     pub(crate) at: Timestamp,
     /// The fingerprint of the stream's labels.
     pub(crate) stream: u64,
+    /// For an entry that shares its time with others of its stream. With a place, a page goes on among those in the order of their
+    /// arrival; without, in that of their hashes, as all pages of 0.3.0 did. The number only makes the texts sort.
+    pub(crate) place: Option<u32>,
     /// See [`Batch::entry_hash`].
     pub(crate) entry: u128,
 }
@@ -28,13 +34,26 @@ pub(crate) struct Cursor {
 impl Cursor {
     /// `batch` must have the row's whole line and all its metadata.
     pub(crate) fn of(batch: &Batch<'_>, row: usize) -> Self {
-        Cursor { at: Timestamp(batch.timestamps[row]), stream: batch.labels.fingerprint().0, entry: batch.entry_hash(row) }
+        Cursor { at: Timestamp(batch.timestamps[row]), stream: batch.labels.fingerprint().0, place: None, entry: batch.entry_hash(row) }
+    }
+
+    pub(crate) fn tie(&self) -> (Timestamp, u64) {
+        (self.at, self.stream)
+    }
+
+    /// The cursor of the same entry from which a page goes on in the order of arrival.
+    pub(crate) fn by_arrival(self) -> Self {
+        Cursor { place: self.place.or(Some(FIRST_PLACE)), ..self }
     }
 }
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{VERSION}{:016x}{:016x}{:032x}", self.at.0 as u64 ^ SIGN, self.stream, self.entry)
+        write!(f, "{VERSION}{:016x}{:016x}", self.at.0 as u64 ^ SIGN, self.stream)?;
+        if let Some(place) = self.place {
+            write!(f, "{place:08x}")?;
+        }
+        write!(f, "{:032x}", self.entry)
     }
 }
 
@@ -42,10 +61,15 @@ impl FromStr for Cursor {
     type Err = ParamError;
 
     fn from_str(text: &str) -> Result<Self, ParamError> {
-        let is_hex = |digits: &&str| digits.len() == DIGITS && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+        let is_hex = |digits: &&str| {
+            [DIGITS, DIGITS + PLACE_DIGITS].contains(&digits.len())
+                && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+        };
         let read = |digits: &str| {
             let (at, stream) = (u64::from_str_radix(&digits[..16], 16).ok()?, u64::from_str_radix(&digits[16..32], 16).ok()?);
-            Some(Cursor { at: Timestamp((at ^ SIGN) as i64), stream, entry: u128::from_str_radix(&digits[32..], 16).ok()? })
+            let (place, entry) = digits[32..].split_at(digits.len() - DIGITS);
+            let place = u32::from_str_radix(place, 16).ok();
+            Some(Cursor { at: Timestamp((at ^ SIGN) as i64), stream, place, entry: u128::from_str_radix(entry, 16).ok()? })
         };
         let invalid = || ParamError("invalid cursor parameter: it is \"start\" or a cursor from an answer".to_owned());
         text.strip_prefix(VERSION).filter(is_hex).and_then(read).ok_or_else(invalid)
@@ -86,11 +110,8 @@ mod tests {
     }
 
     fn cursor() -> impl Strategy<Value = Cursor> {
-        (prop_oneof![-1..2i64, any::<i64>()], prop_oneof![0..2u64, any::<u64>()], any::<u128>()).prop_map(|(at, stream, entry)| Cursor {
-            at: Timestamp(at),
-            stream,
-            entry,
-        })
+        (prop_oneof![-1..2i64, any::<i64>()], prop_oneof![0..2u64, any::<u64>()], any::<(Option<u32>, u128)>())
+            .prop_map(|(at, stream, (place, entry))| Cursor { at: Timestamp(at), stream, place, entry })
     }
 
     proptest! {
@@ -99,7 +120,10 @@ mod tests {
         #[test]
         fn texts_are_read_back_and_sort_as_their_cursors(one in cursor(), two in cursor()) {
             prop_assert_eq!(one.to_string().parse(), Ok(one));
-            prop_assert_eq!(one.to_string().cmp(&two.to_string()), one.cmp(&two));
+            // Within a tie, pages give a place to all entries or to none.
+            if one.tie() != two.tie() || one.place.is_some() == two.place.is_some() {
+                prop_assert_eq!(one.to_string().cmp(&two.to_string()), one.cmp(&two));
+            }
         }
 
         #[test]

@@ -88,11 +88,13 @@ impl Params {
     /// Where a query begins, if it asks for cursors.
     pub(crate) fn cursor(&self) -> Result<Option<Bound<Cursor>>, ParamError> {
         let is_inclusive = self.switch("cursor_inclusive")?;
+        let is_by_arrival = self.switch("cursor_by_arrival")?;
+        let read = |text: &str| text.parse().map(|cursor: Cursor| if is_by_arrival { cursor.by_arrival() } else { cursor });
         Ok(match self.get("cursor") {
             "" => None,
             "start" => Some(Bound::Unbounded),
-            text if is_inclusive => Some(Bound::Included(text.parse()?)),
-            text => Some(Bound::Excluded(text.parse()?)),
+            text if is_inclusive => Some(Bound::Included(read(text)?)),
+            text => Some(Bound::Excluded(read(text)?)),
         })
     }
 

@@ -39,6 +39,14 @@ struct Stream {
     values: Vec<Vec<Value>>,
 }
 
+/// The third member of a value, in an answer with categorised labels.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct EntryLabels {
+    structured_metadata: BTreeMap<String, String>,
+    parsed: BTreeMap<String, String>,
+}
+
 #[derive(Debug)]
 pub struct QueryAnswer {
     pub warnings: Vec<String>,
@@ -87,7 +95,7 @@ impl QueryAnswer {
 pub fn read_streams(result: Value) -> Result<Vec<Entry>, ClientError> {
     let mut entries = Vec::new();
     for Stream { stream, values } in read::<Vec<Stream>>(result)? {
-        let labels = labels(&stream)?;
+        let of_stream = labels(&stream)?;
         for value in values {
             let mut value = value.into_iter();
             let (at, line) = match (value.next(), value.next()) {
@@ -95,7 +103,15 @@ pub fn read_streams(result: Value) -> Result<Vec<Entry>, ClientError> {
                 _ => return Err(malformed("an entry that is not a time and a line")),
             };
             let at = at.parse().map(Timestamp).map_err(|_| malformed("a time that is not a number of nanoseconds"))?;
-            entries.push(Entry { labels: labels.clone(), at, line });
+            let EntryLabels { structured_metadata, parsed: mut all } = value.next().map(read).transpose()?.unwrap_or_default();
+            all.extend(structured_metadata);
+            let labels = if all.is_empty() {
+                of_stream.clone()
+            } else {
+                all.extend(stream.clone());
+                labels(&all)?
+            };
+            entries.push(Entry { labels, at, line });
         }
     }
     Ok(entries)

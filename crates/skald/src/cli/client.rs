@@ -220,13 +220,27 @@ impl Client {
     /// # Errors
     /// The error of the last attempt.
     pub fn get(&self, path: &str, parameters: &[(&str, String)], console: &mut Console) -> Result<serde_json::Value, ClientError> {
+        self.get_with(path, parameters, &HeaderMap::new(), console)
+    }
+
+    /// The same with `more` headers.
+    ///
+    /// # Errors
+    /// The error of the last attempt.
+    pub fn get_with(
+        &self,
+        path: &str,
+        parameters: &[(&str, String)],
+        more: &HeaderMap,
+        console: &mut Console,
+    ) -> Result<serde_json::Value, ClientError> {
         let url = self.url(path, parameters);
         let mut attempt = 0;
         loop {
             if !self.quiet {
                 console.notice(&url);
             }
-            let error = match self.send(Method::GET, &url, HeaderMap::new(), &[]) {
+            let error = match self.send(Method::GET, &url, more.clone(), &[]) {
                 Ok(Answered { body, .. }) => return serde_json::from_slice(&body).map_err(ClientError::Answer),
                 Err(error) => error,
             };

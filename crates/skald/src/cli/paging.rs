@@ -16,8 +16,8 @@ pub struct Page {
 /// Pagination state.
 ///
 /// Each page starts at the previous page's last timestamp, because more entries may share it. Entries already seen are recognised by labels
-/// and line, and skipped. If they fill a page, the rest of that timestamp is read by cursor. Cursors are not used sooner, because they
-/// do not keep the order in which the lines of one timestamp arrived.
+/// and line, and skipped. If they fill a page, the rest of that timestamp is read by cursor. Cursors are not used sooner, because Loki
+/// has none, and those of 0.3.0 do not keep the order in which the lines of one timestamp arrived.
 #[derive(Debug)]
 pub struct Paging {
     /// The remaining range.

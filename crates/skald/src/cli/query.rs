@@ -10,6 +10,7 @@ use super::paging::{Page, Paging};
 use super::progress::Progress;
 use super::tail::{self, Follow};
 use super::{explain, parallel, samples, statistics, time};
+use http::{HeaderMap, HeaderValue};
 use serde_json::Value;
 use skald_logql::ast::Expr;
 use skald_model::{TimeRange, Timestamp};
@@ -176,7 +177,10 @@ pub fn ask(
     query: &str,
     console: &mut Console,
 ) -> Result<QueryAnswer, CliError> {
-    match client.get(path, parameters, console) {
+    // Otherwise a stream is split by metadata and parsed labels, and its lines of one timestamp cannot be put in order again.
+    let mut headers = HeaderMap::new();
+    headers.insert("x-loki-response-encoding-flags", HeaderValue::from_static("categorize-labels"));
+    match client.get_with(path, parameters, &headers, console) {
         Ok(answer) => Ok(QueryAnswer::read(answer)?),
         Err(source @ ClientError::Refused { status: 400, .. }) => Err(CliError::Query { query: query.to_owned(), source }),
         Err(error) => Err(error.into()),

@@ -60,7 +60,7 @@ export class LiveLines {
   }
 
   private async listen(logql: string, since: number, lostAt: number | undefined, ended: AbortSignal): Promise<void> {
-    const known = this.received.filter(isEntry).sort(byCursor);
+    const known = this.received.filter(isEntry).sort(byTime);
     const newest = known.at(-1);
     const start = newest ? Math.max(since, Math.min(toMilliseconds(newest.timestamp), lostAt ?? 0) - OVERLAP) : since;
     const limit = limited(lostAt === undefined ? FIRST_ENTRIES : RESUMED_ENTRIES);
@@ -74,10 +74,9 @@ export class LiveLines {
         if (ended.aborted) return;
         heardAt = Date.now();
         if (event.status === "live" && past) {
-          past.sort(byCursor);
+          past.sort(byTime);
           if (lostAt !== undefined) this.markReturn(lostAt, past.length >= limit && !seen.has(past[0]?.cursor ?? ""));
-          const oldest = known[0]?.cursor ?? "";
-          for (const entry of past) if (!seen.has(entry.cursor) && entry.cursor > oldest) this.add(entry);
+          for (const entry of fromOldest(past, known[0])) if (!seen.has(entry.cursor)) this.add(entry);
           past = null;
           this.state.value = "live";
           this.show();
@@ -136,8 +135,16 @@ export class LiveLines {
   }
 }
 
-function byCursor(one: Entry, other: Entry): number {
-  return one.cursor < other.cursor ? -1 : 1;
+/** Sorting is stable, so lines of one time stay as they came. */
+function byTime(one: Entry, other: Entry): number {
+  return Number(BigInt(one.timestamp) - BigInt(other.timestamp));
+}
+
+/** Leaves out the entries that precede the oldest one that is known. */
+function fromOldest(entries: Entry[], oldest: Entry | undefined): Entry[] {
+  if (!oldest) return entries;
+  const index = entries.findIndex(({ cursor }) => cursor === oldest.cursor);
+  return index >= 0 ? entries.slice(index) : entries.filter((entry) => byTime(entry, oldest) >= 0);
 }
 
 function rangeOf(from: string | undefined, to: string | undefined) {

@@ -61,6 +61,10 @@ fn streams(entries: impl Iterator<Item = Entry>, place: Place) -> Vec<(Labels, R
 }
 
 pub(super) fn put(world: &mut World, place: Place, entries: &BTreeSet<Entry>) {
+    put_in_order(world, place, &Vec::from_iter(entries.iter().copied()));
+}
+
+fn put_in_order(world: &mut World, place: Place, entries: &[Entry]) {
     let options = match place {
         Place::Memory => {
             return streams(entries.iter().copied(), place).into_iter().for_each(|(of, rows)| world.remember(&tenant("t"), &of, rows));
@@ -69,7 +73,6 @@ pub(super) fn put(world: &mut World, place: Place, entries: &BTreeSet<Entry>) {
         Place::BlockPerRow => WriterOptions { block_bytes: 1, ..WriterOptions::default() },
         Place::Columnar => WriterOptions { level: 1, ..WriterOptions::dense() },
     };
-    let entries = Vec::from_iter(entries.iter().copied());
     for of_day in entries.chunk_by(|one, two| Day::of(Timestamp(one.at)) == Day::of(Timestamp(two.at))) {
         world.store_with(&tenant("t"), &streams(of_day.iter().copied(), place), options.clone());
     }
@@ -132,6 +135,25 @@ fn export(world: &World, url: &str) -> Found {
     records.iter().map(entry).collect()
 }
 
+/// The entries of an answer without cursors, stream by stream.
+fn usual_order(world: &World, query: &str) -> Vec<Entry> {
+    let request =
+        Request::get(url(RANGE, query, "direction=forward&limit=1000")).header("x-loki-response-encoding-flags", "categorize-labels");
+    let answer = block_on(send(world, request, Body::empty())).json();
+    let mut entries = Vec::new();
+    for stream in answer["data"]["result"].as_array().expect("streams") {
+        for value in stream["values"].as_array().expect("values") {
+            entries.push(read(&value[0], &stream["stream"]["app"], &value[2]["structuredMetadata"]["id"], &value[1]));
+        }
+    }
+    entries
+}
+
+/// The place in a cursor depends on where paging began.
+fn without_places(found: &[(String, Entry)]) -> Found {
+    found.iter().map(|(cursor, entry)| (format!("{}{}", &cursor[..33], &cursor[cursor.len() - 32..]), *entry)).collect()
+}
+
 /// Stages, and the entries that pass them.
 pub(super) const FILTERS: [(&str, fn(&Entry) -> bool); 5] = [
     ("| json", |_| true),
@@ -149,16 +171,23 @@ proptest! {
         sources in sources(),
         (stages, passes) in select(FILTERS.to_vec()),
         (is_forward, is_inclusive, from) in any::<(bool, bool, Option<Index>)>(),
-        (limit, flush_after) in (1..20usize, 0..4usize),
+        (limit, merge_after) in (1..20usize, 0..4usize),
     ) {
         let mut world = with_budget(1 << 20, Limits::default());
-        sources.iter().for_each(|(place, entries)| put(&mut world, *place, entries));
+        // The fake ingester numbers the rows of each push from 0, so two pushes would have no order.
+        let (pushes, objects): (Vec<_>, Vec<_>) = sources.iter().partition(|(place, _)| *place == Place::Memory);
+        put(&mut world, Place::Memory, &pushes.iter().flat_map(|(_, entries)| entries).copied().collect());
+        objects.iter().for_each(|(place, entries)| put(&mut world, *place, entries));
         let query = format!("{{app=~`.+`}} {stages} | line_format `{{{{.n}}}}`");
 
         let mut want = export(&world, &url(EXPORT, &query, "direction=forward"));
         prop_assert!(want.is_sorted_by(|one, two| one.0 < two.0 && one.1.at <= two.1.at));
         let stored: BTreeSet<Entry> = sources.iter().flat_map(|(_, entries)| entries).copied().filter(passes).collect();
         prop_assert_eq!((want.len(), &want.iter().map(|(_, entry)| *entry).collect()), (stored.len(), &stored));
+        let oldest_first: Vec<Entry> = want.iter().map(|(_, entry)| *entry).collect();
+        let mut by_stream = oldest_first.clone();
+        by_stream.sort_by_key(|entry| entry.stream);
+        prop_assert_eq!(by_stream, usual_order(&world, &query));
 
         if !is_forward {
             want.reverse();
@@ -174,14 +203,14 @@ proptest! {
         let direction = if is_forward { "forward" } else { "backward" };
         // A round of this export has room for about ten entries.
         let padded = format!("{query} | line_format `{{{{__line__}}}}{{{{repeat 25000 \"x\"}}}}`");
-        prop_assert_eq!(&export(&world, &url(EXPORT, &padded, &format!("direction={direction}&{from}"))), &want);
+        let exported = export(&world, &url(EXPORT, &padded, &format!("direction={direction}&{from}")));
+        prop_assert_eq!(without_places(&exported), without_places(&want));
 
         let mut found = Found::new();
         for number in 0.. {
-            if number == flush_after {
-                world.ingester.take_streams();
-                let in_memory = sources.iter().filter(|(place, _)| *place == Place::Memory).flat_map(|(_, entries)| entries);
-                put(&mut world, Place::Columnar, &in_memory.copied().collect());
+            if number == merge_after {
+                world = with_budget(1 << 20, Limits::default());
+                put_in_order(&mut world, Place::Columnar, &oldest_first);
             }
             let (entries, has_more) = page(&world, &url(RANGE, &query, &format!("direction={direction}&limit={limit}&{from}")), is_forward);
             prop_assert_eq!(entries.len(), limit.min(want.len() - found.len()));
@@ -192,9 +221,29 @@ proptest! {
                 _ => break,
             }
         }
-        prop_assert_eq!(found, want);
+        prop_assert!(found.is_sorted_by(|one, two| (one.0 < two.0) == is_forward));
+        prop_assert_eq!(without_places(&found), without_places(&want));
         prop_assert_eq!(world.querier.memory_held(), 0);
     }
+}
+
+#[test]
+fn a_cursor_within_one_timestamp_works_with_other_stages_without_its_place_and_without_its_entry() {
+    let mut world = with_budget(1 << 20, Limits::default());
+    let at = START * 1_000_000_000;
+    put(&mut world, Place::Columnar, &(0..9).map(|line| Entry { at, stream: 0, line, id: 0 }).collect());
+    let ask = |filter: &str, from: &str| {
+        let query = format!("{{app=`0`}} {filter} | json | line_format `{{{{.n}}}}`");
+        page(&world, &url(RANGE, &query, &format!("direction=forward&cursor={from}")), true).0
+    };
+    let lines = |filter: &str, from: &str| Vec::from_iter(ask(filter, from).iter().map(|(_, entry)| entry.line));
+    let found = ask("|= `:4`", "start");
+    let cursor = &found[0].0;
+    assert_eq!(lines("", cursor), [5, 6, 7, 8]);
+    assert_eq!(lines("|= `k1`", cursor), [5, 7]);
+    assert_eq!(lines("", &format!("{}&cursor_by_arrival=true", without_places(&found)[0].0)), [5, 6, 7, 8]);
+    block_on(world.deletes.add(&tenant("t"), "{app=`0`} |= `:4`", Timestamp(at), Timestamp(at + 1))).expect("accepted");
+    assert_eq!(lines("", cursor), [0, 1, 2, 3, 5, 6, 7, 8]);
 }
 
 #[test]

@@ -91,6 +91,15 @@ impl Export {
         Ok(Some(out))
     }
 
+    /// The entries of all chunks so far.
+    pub(crate) fn count(&self) -> u64 {
+        self.stats.entries_returned
+    }
+
+    pub(crate) fn first_warning(&self) -> Option<&str> {
+        self.warnings.first().map(String::as_str)
+    }
+
     /// The line that ends the export. `error` says why it ends early.
     pub(crate) fn last_record(&self, error: Option<&str>) -> Vec<u8> {
         let status = if error.is_some() { "error" } else { "success" };
@@ -107,11 +116,11 @@ impl Export {
         let (querier, caller, started) = (&self.querier, self.caller.renewed(), self.querier.monotonic());
         let bytes_max = usize::try_from(caller.work().budget().limit() / BUDGET_SHARE).unwrap_or(usize::MAX);
         let wanted = PageRequest { from: self.from, shape: Shape::Export, entries_max: usize::MAX, bytes_max };
-        let (page, warnings, stats) =
+        let (mut page, warnings, stats) =
             querier.in_turn(&caller, querier.read_page(&caller, &self.text, &self.params, window, wanted)).await?;
         caller.work().give_back();
+        let last = page.end_between_ties();
         self.held.resize(page.bytes as u64)?;
-        let last = page.ends().map(|(_, last)| last);
         self.from = last.map_or(self.from, Bound::Excluded);
         let found = match last {
             None if stats.footers == 0 && stats.memory_lines == 0 => Found::NoStream,

@@ -1,13 +1,16 @@
-//! Pages of a log query: its entries in the order of their cursors, from any of them on.
+//! Pages of a log query: its entries in their usual order, from any of them on.
 
 mod answer;
+mod entries;
 mod operator;
+mod rank;
 mod render;
+mod resume;
 
-pub(crate) use operator::{Page, PageRequest};
+pub(crate) use entries::Page;
+pub(crate) use operator::PageRequest;
 pub(crate) use render::{Rendered, Renderer, Shape};
 
-use crate::evaluate::operator::Operator;
 use crate::queries::answer::recorded;
 use crate::queries::encode::{CATEGORIZE_LABELS, Encoded};
 use crate::queries::querier::Querier;
@@ -16,7 +19,7 @@ use crate::request::cursor::Cursor;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use crate::request::stats::QueryStats;
-use operator::Paging;
+use operator::SharedPage;
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Direction, Params as PlanParams, Plan};
 use skald_model::{TimeRange, Timestamp};
@@ -95,8 +98,21 @@ impl Querier {
         let plan = Arc::new(plan);
         let read = || async {
             caller.work().give_back();
-            let (paging, warnings, stats) = self.read_log(caller, plan.clone(), Paging::of(plan.clone(), wanted)).await?;
-            Ok((paging.finish(), warnings, stats))
+            let page = SharedPage::new(plan.clone(), wanted);
+            let (mut warnings, mut stats) = match wanted.cursor() {
+                Some(cursor) if cursor.place.is_some() && range.contains(cursor.at) => {
+                    self.read_rest_of_tie(caller, &params, &page, cursor).await?
+                }
+                _ => Default::default(),
+            };
+            if page.horizon().is_none() {
+                let (_, more_warnings, more_stats) = self.read_log(caller, plan.clone(), page.states()).await?;
+                warnings.extend(more_warnings);
+                warnings.sort();
+                warnings.dedup();
+                stats.add(&more_stats);
+            }
+            Ok((page.finish(), warnings, stats))
         };
         self.again_if_moved(read, |(_, _, stats): &ReadPage| stats).await
     }

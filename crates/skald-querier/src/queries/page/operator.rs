@@ -1,15 +1,19 @@
 //! The operator of a page: the first entries from a cursor on, up to a number and a size.
 
-use super::render::{Rendered, Renderer, Shape};
+use super::entries::Page;
+use super::rank::Rank;
+use super::render::{Renderer, Shape};
 use crate::evaluate::operator::Operator;
 use crate::request::cursor::Cursor;
 use parking_lot::Mutex;
 use skald_logql::exec::{Batch, EvalError, Scratch, Selection, Stats};
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::Timestamp;
-use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::Arc;
+
+/// The order of all entries in the tie of a cursor without a place, so that their hashes decide.
+const BY_HASH: (u64, u64) = (0, 0);
 
 /// Where a page begins, and how much it may hold.
 #[derive(Clone, Copy)]
@@ -21,140 +25,133 @@ pub(crate) struct PageRequest {
     pub(crate) bytes_max: usize,
 }
 
-/// Consecutive entries of a query. As an iterator, it gives them up in query order.
-#[derive(Default)]
-pub(crate) struct Page {
-    entries: BTreeMap<Rank, Rendered>,
-    /// The first entry that had no room. The page has all that were added before it, and none after.
-    horizon: Option<Rank>,
-    is_backward: bool,
-    /// The memory of the entries.
-    pub(crate) bytes: usize,
-    /// The most that `bytes` has been.
-    bytes_peak: usize,
-}
-
-/// A cursor with all bits flipped if the query goes backward, so that ranks ascend in query order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank(Cursor);
-
 /// All states fill one page, so its size does not grow with the number of threads, and each profits from the horizon of the others.
-pub(super) struct Paging {
-    plan: Arc<LogPlan>,
+#[derive(Clone)]
+pub(super) struct SharedPage {
+    pub(super) plan: Arc<LogPlan>,
     request: PageRequest,
     page: Arc<Mutex<Page>>,
+}
+
+pub(super) struct Paging {
+    shared: SharedPage,
+    /// The ranks that this state may add.
+    start: Bound<Rank>,
+    end: Bound<Rank>,
     /// By how much this state has raised the peak of the page's memory.
     charged_bytes: usize,
     renderer: Renderer,
     scratch: Scratch,
 }
 
-impl Page {
-    pub(crate) fn len(&self) -> usize {
-        self.entries.len()
-    }
-
-    /// Whether entries follow in the range that was read.
-    pub(crate) fn has_more(&self) -> bool {
-        self.horizon.is_some()
-    }
-
-    /// The cursors of the first and the last entry.
-    pub(crate) fn ends(&self) -> Option<(Cursor, Cursor)> {
-        let (first, last) = (self.entries.first_key_value()?.0, self.entries.last_key_value()?.0);
-        Some((flipped(first.0, self.is_backward), flipped(last.0, self.is_backward)))
-    }
-
-    /// Returns by how much the peak of its memory grew. An entry may come twice, if reading starts over.
-    fn insert(&mut self, rank: Rank, entry: Rendered, request: &PageRequest) -> usize {
-        if self.horizon.is_some_and(|horizon| rank >= horizon) {
-            return 0;
+impl PageRequest {
+    pub(super) fn cursor(&self) -> Option<Cursor> {
+        match self.from {
+            Bound::Included(cursor) | Bound::Excluded(cursor) => Some(cursor),
+            Bound::Unbounded => None,
         }
-        self.bytes += entry.bytes;
-        self.bytes -= self.entries.insert(rank, entry).map_or(0, |same| same.bytes);
-        while (self.len() > request.entries_max || (self.bytes > request.bytes_max && self.len() > 1))
-            && let Some((rank, gone)) = self.entries.pop_last()
-        {
-            self.bytes -= gone.bytes;
-            self.horizon = Some(rank);
-        }
-        let growth = self.bytes.saturating_sub(self.bytes_peak);
-        self.bytes_peak += growth;
-        growth
     }
 }
 
-impl Iterator for Page {
-    type Item = (Cursor, Rendered);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let (rank, entry) = self.entries.pop_first()?;
-        self.bytes -= entry.bytes;
-        Some((flipped(rank.0, self.is_backward), entry))
+impl SharedPage {
+    pub(super) fn new(plan: Arc<LogPlan>, request: PageRequest) -> Self {
+        let page = Arc::new(Mutex::new(Page::new(plan.direction() == Direction::Backward)));
+        SharedPage { plan, request, page }
     }
-}
 
-impl Rank {
-    /// The part that is known without the entry's line.
-    fn time_and_stream(self) -> (Timestamp, u64) {
-        (self.0.at, self.0.stream)
+    /// A source of states for the page's entries, except those in the tie of a cursor with a place.
+    pub(super) fn states(&self) -> impl Fn() -> Paging + Clone + use<> {
+        let start = match self.request.cursor() {
+            Some(cursor) if cursor.place.is_some() => Bound::Excluded(Rank::span(cursor.tie(), self.is_backward()).1),
+            _ => self.start_at(BY_HASH),
+        };
+        self.states_between(start, Bound::Unbounded)
     }
-}
 
-fn flipped(cursor: Cursor, is_flipped: bool) -> Cursor {
-    if is_flipped { Cursor { at: Timestamp(!cursor.at.0), stream: !cursor.stream, entry: !cursor.entry } } else { cursor }
-}
+    /// A source of states for that tie. `order` is that of the cursor's entry. If the entry is gone, they take the whole tie rather than
+    /// miss a part of it.
+    pub(super) fn states_in_tie(&self, cursor: Cursor, order: Option<(u64, u64)>) -> impl Fn() -> Paging + Clone + use<> {
+        let (first, last) = Rank::span(cursor.tie(), self.is_backward());
+        let start = order.map_or(Bound::Included(first), |order| self.start_at(order));
+        self.states_between(start, Bound::Included(last))
+    }
 
-impl Paging {
-    /// A source of states that fill a new page.
-    pub(super) fn of(plan: Arc<LogPlan>, request: PageRequest) -> impl Fn() -> Self + Clone + use<> {
-        let page = Arc::new(Mutex::new(Page { is_backward: plan.direction() == Direction::Backward, ..Page::default() }));
+    pub(super) fn horizon(&self) -> Option<Rank> {
+        self.page.lock().horizon
+    }
+
+    pub(super) fn finish(self) -> Page {
+        let mut page = std::mem::take(&mut *self.page.lock());
+        page.number(self.request.cursor());
+        page
+    }
+
+    fn start_at(&self, order: (u64, u64)) -> Bound<Rank> {
+        self.request.from.map(|cursor| Rank::new(cursor, order, self.is_backward()))
+    }
+
+    fn states_between(&self, start: Bound<Rank>, end: Bound<Rank>) -> impl Fn() -> Paging + Clone + use<> {
+        let shared = self.clone();
         move || Paging {
-            plan: plan.clone(),
-            request,
-            page: page.clone(),
+            shared: shared.clone(),
+            start,
+            end,
             charged_bytes: 0,
-            renderer: Renderer::new(request.shape),
+            renderer: Renderer::new(shared.request.shape),
             scratch: Scratch::default(),
         }
     }
 
-    fn first(&self) -> Bound<Rank> {
-        self.request.from.map(|cursor| Rank(flipped(cursor, self.is_backward())))
+    fn rank(&self, cursor: Cursor, order: (u64, u64)) -> Rank {
+        let is_by_hash = self.request.cursor().is_some_and(|from| from.place.is_none() && from.tie() == cursor.tie());
+        Rank::new(cursor, if is_by_hash { BY_HASH } else { order }, self.is_backward())
     }
 
+    fn is_backward(&self) -> bool {
+        self.plan.direction() == Direction::Backward
+    }
+}
+
+impl Paging {
     /// The selected rows whose time and stream do not rule them out. Only those are hashed.
     fn in_reach(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        let first = match self.first() {
-            Bound::Included(rank) | Bound::Excluded(rank) => rank.time_and_stream(),
-            Bound::Unbounded => (Timestamp::MIN, 0),
-        };
-        let last = self.page.lock().horizon.map_or((Timestamp::MAX, u64::MAX), Rank::time_and_stream);
-        let (range, stream, is_backward) = (self.plan.range(), batch.labels.fingerprint().0, self.is_backward());
+        let end = self.shared.horizon().map_or(self.end, Bound::Excluded);
+        let range = self.shared.plan.range();
+        let stream = batch.labels.fingerprint().0;
+        let is_backward = self.is_backward();
         selection.filter(batch.len(), |row| {
             let at = Timestamp(batch.timestamps[row]);
-            range.contains(at) && (first..=last).contains(&Rank(flipped(Cursor { at, stream, entry: 0 }, is_backward)).time_and_stream())
+            let (first, last) = Rank::span((at, stream), is_backward);
+            range.contains(at) && (self.start, Bound::Unbounded).contains(&last) && (Bound::Unbounded, end).contains(&first)
         })
     }
 }
 
-impl Operator for Paging {
-    type Output = Page;
+/// Whether a row has the time of one next to it.
+fn is_tied(timestamps: &[i64], row: usize) -> bool {
+    let own = timestamps.get(row);
+    timestamps[..row].last() == own || timestamps.get(row + 1) == own
+}
 
-    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
-        let (selected, first, is_backward) = (self.in_reach(batch, selection), self.first(), self.is_backward());
-        let Paging { plan, request, page, charged_bytes, renderer, scratch } = self;
-        let (mut horizon, is_sorted) = (page.lock().horizon, batch.timestamps.is_sorted());
-        Ok(plan.pipeline().run(batch, &selected, plan.direction(), scratch, &mut |entry| {
-            let rank = Rank(flipped(Cursor::of(batch, entry.row), is_backward));
-            if (first, horizon.map_or(Bound::Unbounded, Bound::Excluded)).contains(&rank) {
+impl Operator for Paging {
+    /// The entries are in the [`SharedPage`].
+    type Output = ();
+
+    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError> {
+        let selected = self.in_reach(batch, selection);
+        let Paging { shared, start, end, charged_bytes, renderer, scratch } = self;
+        let mut horizon = shared.horizon();
+        let is_sorted = batch.timestamps.is_sorted();
+        Ok(shared.plan.pipeline().run(batch, &selected, shared.plan.direction(), scratch, &mut |entry| {
+            let rank = shared.rank(Cursor::of(batch, entry.row), (order.0, order.1 + entry.row as u64));
+            if (*start, horizon.map_or(*end, Bound::Excluded)).contains(&rank) {
                 let rendered = renderer.render(entry);
-                let mut page = page.lock();
-                *charged_bytes += page.insert(rank, rendered, request);
+                let mut page = shared.page.lock();
+                *charged_bytes += page.insert(rank, rendered, is_tied(batch.timestamps, entry.row), &shared.request);
                 horizon = page.horizon;
             }
             batch.charge(*charged_bytes)?;
-            let is_past = is_sorted && horizon.is_some_and(|horizon| rank.0.at > horizon.0.at);
+            let is_past = is_sorted && horizon.is_some_and(|horizon| rank.tie > horizon.tie);
             if is_past { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         }))
     }
@@ -164,24 +161,22 @@ impl Operator for Paging {
         Ok(())
     }
 
-    fn finish(self) -> Page {
-        std::mem::take(&mut *self.page.lock())
-    }
+    fn finish(self) {}
 
     fn heap_bytes(&self) -> usize {
         self.charged_bytes
     }
 
     fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.plan.pipeline().rows_wanted(batch, &self.in_reach(batch, selection))
+        self.shared.plan.pipeline().rows_wanted(batch, &self.in_reach(batch, selection))
     }
 
     fn is_settled(&self, min: Timestamp, max: Timestamp) -> bool {
         let nearest = if self.is_backward() { Timestamp(!max.0) } else { min };
-        self.page.lock().horizon.is_some_and(|horizon| nearest > horizon.0.at)
+        self.shared.horizon().is_some_and(|horizon| nearest > horizon.tie.0)
     }
 
     fn is_backward(&self) -> bool {
-        self.plan.direction() == Direction::Backward
+        self.shared.is_backward()
     }
 }

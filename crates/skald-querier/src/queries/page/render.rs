@@ -7,7 +7,7 @@ use std::io::Write;
 use std::sync::Arc;
 
 /// The memory of an entry apart from its texts: its place in a half-full tree, and what the allocator adds.
-const ENTRY_BYTES: usize = 160;
+const ENTRY_BYTES: usize = 208;
 
 /// What an entry is rendered for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
