@@ -10,14 +10,14 @@ use crate::http::RETRY_AFTER;
 use crate::otlp::answer::{Exported, PartialSuccess};
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use http_body_util::{BodyExt, Full};
 use prost::Message;
 use skald_proto::logproto::PushResponse;
 use skald_rpc::grpc_code;
 use skald_runtime::tenancy::TenancyError;
-use skald_runtime::{Routes, retry_later, route};
+use skald_runtime::{Audited, Routes, retry_later, route};
 use tonic::{Code, Status};
 
 const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
@@ -70,7 +70,7 @@ fn taken(message: &impl Message) -> Response {
 }
 
 fn refused(failure: &PushFailure) -> Response {
-    let mut response = status(failure).into_http();
+    let mut response = (Audited::status(failure.status()), status(failure).into_http::<Body>()).into_response();
     response.headers_mut().insert(ACCEPT_ENCODING, ENCODINGS);
     response
 }

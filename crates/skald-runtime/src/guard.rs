@@ -2,6 +2,7 @@
 //! the route's row in the table, and writes the audit log. A handler gets the outcome as a [`Permit`].
 
 mod audit;
+mod audit_body;
 mod browser;
 mod decision;
 mod metrics;
@@ -9,8 +10,9 @@ mod refusal;
 
 pub use audit::Audited;
 pub(crate) use audit::sink as audit_sink;
+pub use audit_body::AuditedBody;
 
-use crate::route::{Action, Needs, Port, Route};
+use crate::route::{Needs, Port, Route};
 use crate::{Metrics, Permit, Routes};
 use audit::Recording;
 use axum::Router;
@@ -92,7 +94,7 @@ async fn guarded(State((guard, route)): State<(Arc<Guard>, &'static Route)>, req
             return refusal.response(route.port, &head.headers);
         }
     };
-    let log = guard.audit.as_ref().filter(|_| !matches!(route.action, Action::Status | Action::Push));
+    let log = guard.audit.as_ref().filter(|_| audit::is_recorded(route, &head));
     let recording = log.map(|log| Recording::new(log, route, &head, &permit));
     head.extensions.insert(permit.clone());
     let request = Request::from_parts(head, body);

@@ -31,7 +31,7 @@ mod traces;
 
 pub use common_routes::{Common, LOKI_VERSION};
 pub use grpc::retry_later;
-pub use guard::{Audited, Guard, identified};
+pub use guard::{Audited, AuditedBody, Guard, identified};
 pub use http_server::{ClientStalled, ConnectionLimits, HttpServer, ServeError, query_of};
 pub use logging::{LogControl, Logging};
 pub use metrics::{Metrics, metrics_response};

@@ -50,7 +50,7 @@ pub enum Action {
     Status,
     Query,
     Tail,
-    /// Only counted.
+    /// Only counted, unless it is backfill.
     Push,
     /// Recorded before it runs.
     Change,

@@ -6,13 +6,14 @@ use crate::queries::export::Export;
 use crate::queries::querier::Querier;
 use crate::request::params::{ParamError, check_order};
 use crate::request::query::QueryRequest;
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use futures::future::BoxFuture;
 use skald_rpc::http_status;
-use skald_runtime::Permit;
+use skald_runtime::{AuditedBody, Permit};
 use std::convert::Infallible;
 use std::ops::Bound;
 use std::time::Duration;
@@ -24,6 +25,7 @@ struct Sending {
     export: Export,
     interrupted: BoxFuture<'static, Failure>,
     ending: Ending,
+    audit: AuditedBody,
 }
 
 pub(super) async fn export(State(querier): State<Querier>, mut request: Request) -> Response {
@@ -44,12 +46,13 @@ pub(super) async fn export(State(querier): State<Querier>, mut request: Request)
             () = stopping => (StatusCode::SERVICE_UNAVAILABLE, STOPPING.to_owned()),
         }
     });
-    let chunks = futures::stream::unfold(Some(Sending { export, interrupted, ending }), |sending| async move {
+    let audit = AuditedBody::default();
+    let chunks = futures::stream::unfold(Some(Sending { export, interrupted, ending, audit: audit.clone() }), |sending| async move {
         let (chunk, rest) = sending?.next().await;
         Some((Ok::<_, Infallible>(chunk), rest))
     });
     // The compressor may ask a body for more after its end.
-    (JSON_LINES, Body::from_stream(futures::StreamExt::fuse(chunks))).into_response()
+    (JSON_LINES, Extension(audit), Body::from_stream(futures::StreamExt::fuse(chunks))).into_response()
 }
 
 async fn begin(querier: &Querier, request: Request) -> Result<Export, Refused> {
@@ -71,12 +74,19 @@ impl Sending {
             biased;
             failure = &mut self.interrupted => Some(failure),
             chunk = self.export.next_chunk() => match chunk {
-                Ok(Some(chunk)) => return (chunk, Some(self)),
+                Ok(Some(chunk)) => {
+                    self.audit.sent(self.export.count());
+                    return (chunk, Some(self));
+                }
                 Ok(None) => None,
                 Err(error) => Some((http_status(error.kind()), text_of(&error))),
             },
         };
         let last = self.export.last_record(failure.as_ref().map(|(_, why)| why.as_str()));
+        match &failure {
+            Some((status, why)) => self.audit.ended(*status, Some(why)),
+            None => self.audit.ended(StatusCode::OK, self.export.first_warning()),
+        }
         let (status, why) = failure.unwrap_or((StatusCode::OK, String::new()));
         self.ending.ended(status, why);
         (last, None)

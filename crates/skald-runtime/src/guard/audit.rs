@@ -1,7 +1,7 @@
 //! Makes audit records of requests, and has the file that they are written to.
 
-use super::Refusal;
 use super::decision::address;
+use super::{AuditedBody, Refusal};
 use crate::route::{Action, Needs, Route, Scope};
 use crate::{Permit, dry_run, query_of, tenancy};
 use axum::Extension;
@@ -45,7 +45,7 @@ const PARAMETERS: [&str; 18] = [
 ];
 /// Longer texts are cut.
 const PARAMETER_BYTES_MAX: usize = 8 << 10;
-const TEXT_BYTES_MAX: usize = 512;
+pub(super) const TEXT_BYTES_MAX: usize = 512;
 
 /// What a handler adds to its request's record, in the extensions of its response.
 #[derive(Clone, Default)]
@@ -53,12 +53,18 @@ pub struct Audited {
     caller: Option<Arc<str>>,
     reason: Option<String>,
     made: Option<(&'static str, String)>,
+    status: Option<StatusCode>,
 }
 
 impl Audited {
     /// Names what a change has made, where its URL does not. The change gets a second line with this parameter.
     pub fn made(name: &'static str, value: &str) -> Extension<Self> {
         Extension(Audited { made: Some((name, cut(value, TEXT_BYTES_MAX))), ..Audited::default() })
+    }
+
+    /// For a failure over gRPC, whose answers all have the status 200: the status that it has over HTTP.
+    pub fn status(status: StatusCode) -> Extension<Self> {
+        Extension(Audited { status: Some(status), ..Audited::default() })
     }
 
     /// For a route that finds out the caller itself.
@@ -71,6 +77,16 @@ impl Audited {
     }
 }
 
+/// Whether a request that was allowed gets a record. Of pushes, only those do that may add to any past day.
+pub(super) fn is_recorded(route: &Route, head: &Parts) -> bool {
+    let header = |name: &str| head.headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
+    match route.action {
+        Action::Status => false,
+        Action::Push => header("x-skald-backfill").eq_ignore_ascii_case(b"true") || !header("x-loki-backfill-shard").is_empty(),
+        Action::Query | Action::Tail | Action::Change | Action::Login => true,
+    }
+}
+
 /// The record of a request that was allowed. It is written when this is dropped, so also if the client leaves before the answer.
 pub(super) struct Recording<'a> {
     log: &'a AuditLog,
@@ -78,6 +94,7 @@ pub(super) struct Recording<'a> {
     permit: Permit,
     /// `None` if nothing is left to write.
     record: Option<AuditRecord>,
+    body: Option<AuditedBody>,
 }
 
 impl<'a> Recording<'a> {
@@ -86,7 +103,8 @@ impl<'a> Recording<'a> {
             Action::Change => "change",
             Action::Tail => "tail",
             Action::Login => "login",
-            Action::Query | Action::Status | Action::Push => "query",
+            Action::Push => "backfill",
+            Action::Query | Action::Status => "query",
         };
         let tenant = permit.tenants().ok().map(|tenants| tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|"));
         let caller = permit.identity().map(|identity| Arc::clone(identity.name()));
@@ -94,14 +112,15 @@ impl<'a> Recording<'a> {
         if route.action != Action::Login {
             add_parameters(&mut record, route, query_of(head).unwrap_or_default().as_bytes());
         }
-        Recording { log, route, permit: permit.clone(), record: Some(record) }
+        Recording { log, route, permit: permit.clone(), record: Some(record), body: None }
     }
 
     pub(super) async fn run(mut self, request: Request, next: Next) -> Response {
         if self.route.action == Action::Change {
             return self.run_change(request, next).await;
         }
-        let response = next.run(request).await;
+        let mut response = next.run(request).await;
+        self.body = response.extensions_mut().remove();
         self.answered(&response);
         response
     }
@@ -120,7 +139,7 @@ impl<'a> Recording<'a> {
             Ok(()) => next.run(request).await,
             Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
         };
-        if has_failed(&response) || response.extensions().get::<Audited>().is_some() {
+        if has_failed(response.status()) || response.extensions().get::<Audited>().is_some() {
             self.record = Some(record);
             self.answered(&response);
         }
@@ -129,14 +148,15 @@ impl<'a> Recording<'a> {
 
     fn answered(&mut self, response: &Response) {
         let Some(record) = &mut self.record else { return };
-        let Audited { caller, reason, made } = response.extensions().get().cloned().unwrap_or_default();
-        (record.audit, record.outcome) = match response.status() {
+        let Audited { caller, reason, made, status } = response.extensions().get().cloned().unwrap_or_default();
+        let status = status.unwrap_or(response.status());
+        (record.audit, record.outcome) = match status {
             // Some refusals take a look at the query or the stored rules.
             StatusCode::FORBIDDEN => ("refusal", "refused"),
-            _ if has_failed(response) => (record.audit, "failed"),
+            _ if has_failed(status) => (record.audit, "failed"),
             _ => (record.audit, if made.is_some() { "done" } else { "allowed" }),
         };
-        (record.status, record.reason) = (Some(response.status().as_u16()), reason);
+        (record.status, record.reason) = (Some(status.as_u16()), reason);
         record.caller = caller.or(record.caller.take());
         record.parameters.extend(made);
     }
@@ -152,11 +172,14 @@ impl Drop for Recording<'_> {
         } else {
             self.log.record(record);
         }
+        if let Some(body) = &self.body {
+            body.follow(self.log, record);
+        }
     }
 }
 
-fn has_failed(response: &Response) -> bool {
-    response.status().as_u16() >= 400
+fn has_failed(status: StatusCode) -> bool {
+    status.as_u16() >= 400
 }
 
 pub(super) fn record_refusal(log: &AuditLog, route: &Route, head: &Parts, refusal: &Refusal) {
@@ -207,7 +230,7 @@ fn add_parameters(record: &mut AuditRecord, route: &Route, encoded: &[u8]) {
     }
 }
 
-fn cut(text: &str, bytes_max: usize) -> String {
+pub(super) fn cut(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max { text.to_owned() } else { format!("{}…", &text[..text.floor_char_boundary(bytes_max)]) }
 }
 

@@ -2,7 +2,7 @@
 
 use super::callers::{Caller, EVERY_APP, GROUP};
 use super::files::{AccessFiles, OPERATOR, PASSWORD, access_file, token};
-use integration_tests::{basic, form, now_ns, until};
+use integration_tests::{basic, form, now_ns, push_body, until};
 use serde_json::json;
 use tonic::Code;
 
@@ -104,4 +104,52 @@ fn nothing_is_changed_while_the_audit_log_cannot_be_written_and_pushes_and_queri
     std::fs::remove_dir(files.path("audit.log")).unwrap();
     assert!(hold("again").status < 300 && holds().contains("again"));
     files.audited(&json!({"audit": "change", "route": format!("POST {HOLDS}"), "outcome": "allowed"}));
+}
+
+#[test]
+fn backfill_is_recorded_whether_it_is_taken_or_off() {
+    let files = files();
+    let mut server = files.serve("");
+    let agent = Caller::user(&server, "agent").with("x-skald-backfill", "true");
+    assert_eq!(agent.push("shop", "old"), 403);
+    assert_eq!(agent.push_over_grpc("shop", "old"), Code::PermissionDenied);
+    for route in ["POST /loki/api/v1/push", "POST /logproto.Pusher/Push"] {
+        files.audited(&json!({"audit": "refusal", "caller": "user:agent", "route": route, "status": 403}));
+    }
+
+    server.kill();
+    let mut server = server.variable("SKALD_LIMITS_CONFIG__BACKFILL_RATE_MB", "1");
+    server.restart();
+    for (user, header) in [("agent", "x-skald-backfill"), (OPERATOR, "x-loki-backfill-shard")] {
+        assert_eq!(Caller::user(&server, user).in_tenant("prod").with(header, "true").push("shop", "old"), 204);
+        files.audited(
+            &json!({"audit": "backfill", "caller": format!("user:{user}"), "tenant": "prod", "outcome": "allowed", "status": 204}),
+        );
+    }
+}
+
+#[test]
+fn an_export_gets_a_second_record_with_its_end_and_its_count() {
+    let files = files();
+    let mut server = files.serve("").variable("SKALD_LIMITS_CONFIG__MAX_QUERY_BYTES_READ", "1KB");
+    server.kill();
+    server.restart();
+    let operator = Caller::user(&server, OPERATOR).in_tenant("prod");
+    let large = "x".repeat(5000);
+    assert_eq!(operator.push_json(&push_body(&[("app", "old")], &[(now_ns() - 48 * 3_600_000_000_000, large.as_str())])).status, 204);
+    assert_eq!(operator.push("shop", "new"), 204);
+    server.flush();
+
+    for (method, since, want) in [
+        ("GET", "1h", json!({"outcome": "done", "status": 200, "entries": 1})),
+        ("GET", "100h", json!({"outcome": "failed", "status": 400, "entries": 1})),
+        ("HEAD", "2h", json!({"outcome": "abandoned", "status": null, "entries": 0})),
+    ] {
+        assert_eq!(operator.ask(method, "/loki/api/v1/export", &[("query", EVERY_APP), ("since", since)]).status, 200);
+        let parameters = json!({"query": EVERY_APP, "since": since});
+        files.audited(&json!({"outcome": "allowed", "parameters": parameters}));
+        let end = files.audited(&want);
+        assert_eq!(end["parameters"], parameters);
+        assert_eq!(end["reason"].is_string(), want["outcome"] == "failed", "{end}");
+    }
 }
