@@ -94,6 +94,7 @@ fn run_command_line(args: &Cli, ask: &ClientCommand) -> ExitCode {
         no_color: std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty()),
         stdout: Arc::new(Mutex::new(BufWriter::new(stdout))),
         stderr: Arc::new(Mutex::new(stderr)),
+        has_warned: Arc::default(),
         clock: Arc::new(cli::SystemClock),
     };
     ExitCode::from(cli::run(args, ask, &mut console))

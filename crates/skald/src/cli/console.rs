@@ -1,4 +1,4 @@
-use super::args::AutoSwitch;
+use super::args::{AutoSwitch, OutputArgs};
 use super::controls::Controls;
 use super::error::CliError;
 use super::time;
@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use skald_model::Timestamp;
 use std::io::{self, Read, Write};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// A blocking clock, for commands without an async runtime.
@@ -55,6 +56,8 @@ pub struct Console {
     pub stderr_is_terminal: bool,
     /// Whether the environment asks for no colours (`NO_COLOR`).
     pub no_color: bool,
+    /// Whether an answer may have been incomplete.
+    pub has_warned: Arc<AtomicBool>,
 }
 
 impl Console {
@@ -65,6 +68,7 @@ impl Console {
             stdout: Arc::clone(&self.stdout),
             stderr: Arc::clone(&self.stderr),
             clock: Arc::clone(&self.clock),
+            has_warned: Arc::clone(&self.has_warned),
             ..*self
         }
     }
@@ -118,7 +122,19 @@ impl Console {
 
     /// Passes on what the server says is missing from an answer.
     pub fn server_warning(&mut self, warning: &str) {
-        self.notice(&format!("warning of the server: {warning}"));
+        self.warn_incomplete(&format!("warning of the server: {warning}"));
+    }
+
+    /// Says that entries may be missing from the output.
+    pub fn warn_incomplete(&mut self, text: &str) {
+        self.has_warned.store(true, Ordering::Relaxed);
+        self.notice(text);
+    }
+
+    /// # Errors
+    /// [`CliError::Incomplete`] if `--fail-on-warnings` is set and there was one.
+    pub fn check_complete(&self, output: &OutputArgs) -> Result<(), CliError> {
+        if output.fail_on_warnings && self.has_warned.load(Ordering::Relaxed) { Err(CliError::Incomplete) } else { Ok(()) }
     }
 }
 

@@ -97,7 +97,7 @@ fn count(found: Value, cli: &Cli, console: &mut Console) -> Result<(), CliError>
         return console.data(&format!("{found:#}\n"));
     }
     let Count { entries, warnings } = answer::read(found)?;
-    warnings.iter().for_each(|warning| console.notice(&format!("warning: {warning}")));
+    warnings.iter().for_each(|warning| console.warn_incomplete(&format!("warning: {warning}")));
     console.data(&format!("{entries} {} would be deleted\n", if entries == 1 { "line" } else { "lines" }))
 }
 

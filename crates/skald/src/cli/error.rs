@@ -83,6 +83,8 @@ pub enum CliError {
     /// The server sent warnings for so many jobs of a parallel download.
     #[error("{0} of the jobs may lack entries, so their files still end in .part.tmp; repeat the command to run them again")]
     IncompleteParts(u64),
+    #[error("the output may be incomplete, and --fail-on-warnings is set")]
+    Incomplete,
     /// The query of a local evaluation is invalid.
     #[error("{}", super::client::with_caret(why.clone(), query))]
     LocalQuery {
@@ -121,6 +123,7 @@ impl CliError {
             | Self::BatchTooSmall { .. }
             | Self::Part { .. }
             | Self::IncompleteParts(_)
+            | Self::Incomplete
             | Self::Evaluation(_)
             | Self::Input(_)
             | Self::Output(_) => 1,

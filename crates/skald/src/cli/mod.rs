@@ -59,9 +59,12 @@ use error::CliError;
 /// Runs a client command and returns the exit code. Errors are printed to standard error.
 pub fn run(cli: &Cli, ask: &ClientCommand, console: &mut Console) -> u8 {
     let result = execute(cli, ask, console).and_then(|code| console.flush().map(|()| code));
-    match result {
+    let result = match result {
+        Err(CliError::Output(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(0),
+        other => other,
+    };
+    match result.and_then(|code| console.check_complete(&cli.output).map(|()| code)) {
         Ok(code) => code,
-        Err(CliError::Output(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
         Err(error) => {
             console.notice(&error.to_string());
             if let Some(hint) = hints::for_denial(&error) {

@@ -84,6 +84,7 @@ pub fn run_before(is_terminal: bool, address: &str, args: &[&str], stdin: &'stat
         stdout_size: (24, 60),
         stderr_is_terminal: is_terminal,
         no_color: false,
+        has_warned: Arc::default(),
     };
     let all = ["skald", "-z", "UTC"].into_iter().chain(args.iter().copied()).chain(["--addr", address]).map(Into::into);
     let cli = super::args::parse(all).expect("valid arguments");

@@ -13,6 +13,9 @@ pub struct OutputArgs {
     /// Run the query locally on lines from standard input. The query may start with a stage.
     #[arg(long, global = true)]
     pub stdin: bool,
+    /// Exit with 1 if the server warns that an answer may be incomplete. What it has sent is still printed.
+    #[arg(long, global = true)]
+    pub fail_on_warnings: bool,
     /// Print query statistics to standard error.
     #[arg(long, global = true)]
     pub stats: bool,

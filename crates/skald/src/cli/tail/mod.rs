@@ -139,7 +139,7 @@ pub fn follow(client: &Client, follow: &Follow<'_>, cli: &Cli, console: &mut Con
     let printer = EntryPrinter::new(cli, follow.entries, follow.query, console);
     client.runtime.spawn(exit_if_stuck());
     let (resume, missed_limit) = (Resume::new(follow.start, follow.limit, console.clock.now()), follow.limit.max(MISSED_LIMIT));
-    let mut tail = Tail { client, connector, follow, printer, console, clock: SystemClock::new(), resume, missed_limit, gap: None };
+    let mut tail = Tail { client, cli, connector, follow, printer, console, clock: SystemClock::new(), resume, missed_limit, gap: None };
     client.runtime.block_on(tail.run())
 }
 
@@ -153,6 +153,7 @@ async fn exit_if_stuck() {
 
 struct Tail<'a, 'c> {
     client: &'a Client,
+    cli: &'a Cli,
     connector: Connector,
     follow: &'a Follow<'a>,
     printer: EntryPrinter<'a>,
@@ -276,9 +277,9 @@ impl Tail<'_, '_> {
         self.note_gap(of_gap);
         self.printer.follow(&entries, self.console)?;
         if let Some(dropped) = dropped_entries.filter(|dropped| !dropped.is_empty()) {
-            self.console.notice(&dropped_text(&dropped));
+            self.console.warn_incomplete(&dropped_text(&dropped));
         }
-        Ok(())
+        self.console.check_complete(&self.cli.output)
     }
 
     /// Warns if the entries from the gap reach the requested limit, because more may have been missed.
@@ -287,7 +288,7 @@ impl Tail<'_, '_> {
         gap.left = gap.left.saturating_sub(entries);
         if gap.left == 0 {
             self.gap = None;
-            self.console.notice("more entries may have come while there was no connection than were sent now");
+            self.console.warn_incomplete("more entries may have come while there was no connection than were sent now");
         }
     }
 }

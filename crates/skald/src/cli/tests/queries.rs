@@ -114,3 +114,24 @@ fn a_sorted_query_is_one_request_and_is_printed_by_rank() {
     let (ran, seen) = query(&["query", sorted, "--limit=0"], ranked);
     assert_eq!((ran.code, seen.len()), (2, 0), "{}", ran.err);
 }
+
+#[test]
+fn with_fail_on_warnings_an_incomplete_answer_is_printed_and_the_exit_code_is_1() {
+    let streams = r#"{"resultType":"streams","result":[{"stream":{},"values":[["5","found"]]}]}"#;
+    let vector = r#"{"resultType":"vector","result":[{"metric":{"a":"found"},"value":[5,"1"]}]}"#;
+    for (args, data) in [
+        (&["query", "{a=`b`}"][..], streams),
+        (&["query", "{a=`b`}", "--parallel-max-workers=2"], streams),
+        (&["query", "{a=`b`} | dedup a"], streams),
+        (&["instant-query", "vector(1)"], vector),
+        (&["volume", "{a=`b`}"], vector),
+        (&["labels"], r#"["found"]"#),
+        (&["series", "{}"], r#"[{"a":"found"}]"#),
+    ] {
+        for (warnings, flag, want) in [("", "--fail-on-warnings", 0), ("\"lost\"", "--quiet", 0), ("\"lost\"", "--fail-on-warnings", 1)] {
+            let server = FakeServer::start(move |_, _| Reply::new(200, format!(r#"{{"warnings":[{warnings}],"data":{data}}}"#)));
+            let ran = run(&server.address, &[args, &[flag]].concat(), b"");
+            assert!(ran.code == want && ran.out.contains("found"), "{args:?} {flag} {warnings}: {} {}", ran.code, ran.err);
+        }
+    }
+}
