@@ -13,6 +13,7 @@ mod common;
 mod compare;
 mod config_checks;
 mod config_import;
+mod costly_requests;
 mod directions;
 mod dry_runs;
 mod equal_times;
