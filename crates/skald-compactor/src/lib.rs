@@ -37,7 +37,7 @@ use skald_config::{Config, TenantLimits};
 use skald_deletes::Deletes;
 use skald_model::DiskId;
 use skald_model::seam::Seams;
-use skald_store::{Catalog, Publisher, TableId};
+use skald_store::{Catalog, ObjectVersion, Publisher, TableId};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +55,7 @@ pub struct Compactor {
     tidied: Arc<Mutex<HashMap<TableId, Duration>>>,
     clock: Arc<RetentionClock>,
     deletes: Deletes,
+    object_version: ObjectVersion,
     /// Objects with nothing to remove, each with the mark of the removals it was checked against.
     clean: Arc<Mutex<HashSet<(String, u64)>>>,
     /// The revision at which each table was fully recorded in its hash chain.
@@ -75,6 +76,7 @@ pub struct CompactorDependencies {
     pub catalog: Arc<Catalog>,
     /// Delete requests and legal holds.
     pub deletes: Deletes,
+    pub object_version: ObjectVersion,
     /// This process's disk, recorded in the manifests it publishes.
     pub disk_id: DiskId,
     pub seams: Seams,
@@ -83,7 +85,7 @@ pub struct CompactorDependencies {
 
 impl Compactor {
     pub fn new(parts: CompactorDependencies) -> Self {
-        let CompactorDependencies { config, limits, catalog, deletes, disk_id, seams, metrics } = parts;
+        let CompactorDependencies { config, limits, catalog, deletes, object_version, disk_id, seams, metrics } = parts;
         let publisher = Publisher { disk: disk_id, random: seams.random.clone() };
         let clock = Arc::new(RetentionClock::new(&config.storage.data_dir, catalog.tenants().is_empty(), &seams));
         Compactor {
@@ -96,6 +98,7 @@ impl Compactor {
             tidied: Arc::default(),
             clock,
             deletes,
+            object_version,
             clean: Arc::default(),
             sealed: Arc::default(),
             left_alone: Arc::default(),

@@ -8,7 +8,7 @@ use skald_deletes::{Deletes, NoOtherProcess};
 use skald_model::seam::Random;
 use skald_model::{Day, DiskId, Generation, GenerationPart, TenantId};
 use skald_runtime::StdDisk;
-use skald_store::{CacheSizes, Catalog, FaultyStore, LocalStore, ObjectName, ObjectStore, Operation, TableId};
+use skald_store::{CacheSizes, Catalog, FaultyStore, LocalStore, ObjectName, ObjectStore, ObjectVersion, Operation, TableId};
 use skald_testkit::{SimWorld, labels, rows};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::Arc;
@@ -86,6 +86,7 @@ fn merge(merges: u64, target: u64) -> Cost {
             limits: Arc::new(Limits::default()),
             catalog: catalog.clone(),
             deletes: Deletes::new(store.clone(), seams.clone(), Arc::new(NoOtherProcess)),
+            object_version: ObjectVersion::fixed(Some(4)),
             disk_id: DiskId(2),
             seams,
             metrics: Metrics::register(&mut Default::default()),

@@ -139,8 +139,9 @@ impl Config {
         ] {
             must(value >= Duration::from_secs(1), key, "must be 1s or more".to_owned());
         }
-        let version = self.storage.object_version;
-        must(matches!(version, 3 | 4), "storage.object_version", format!("{version} is neither 3 nor 4"));
+        if let Some(version) = self.storage.object_version {
+            must(matches!(version, 3 | 4), "storage.object_version", format!("{version} is neither 3 nor 4"));
+        }
         for (key, value, least) in [
             ("distributor.max_recv_msg_size", self.distributor.max_recv_msg_size, ByteSize(1 << 10)),
             ("distributor.max_decompressed_size", self.distributor.max_decompressed_size, ByteSize(1 << 10)),

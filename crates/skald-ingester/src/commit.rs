@@ -399,7 +399,7 @@ mod tests {
             backfill_floor: 0,
             written_dirs: Vec::new(),
             objects_max: 10,
-            object_version: skald_block::FormatVersion::V4,
+            object_version: skald_store::ObjectVersion::fixed(Some(4)),
         };
         assert_eq!(seal_reason(&memtable, Duration::ZERO, &used, &settings), want);
     }

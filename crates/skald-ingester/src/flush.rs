@@ -9,7 +9,7 @@ use skald_block::{EncodeError, EncodedObject, FormatVersion, MergeError, ObjectI
 use skald_model::seam::{Seams, run_blocking, run_on_pool};
 use skald_model::{Backoff, Day, DiskId, Generation, Rows, TenantId, Timestamp};
 use skald_runtime::chain;
-use skald_store::{Catalog, ObjectName, PublishError, TableId};
+use skald_store::{Catalog, ObjectName, ObjectVersion, PublishError, TableId};
 use skald_wal::Wal;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -40,7 +40,7 @@ pub(crate) struct Flusher {
     metrics: Metrics,
     /// Bytes of memtable that one part of a replayed generation may hold.
     part_bytes_max: u64,
-    object_version: FormatVersion,
+    object_version: ObjectVersion,
     flushed: Notify,
     /// See [`Flusher::unflushed_from`].
     unflushed_from: AtomicU64,
@@ -91,7 +91,7 @@ impl Flusher {
             seams,
             metrics,
             part_bytes_max,
-            object_version: settings.object_version,
+            object_version: settings.object_version.clone(),
             flushed: Notify::new(),
             unflushed_from,
         }
@@ -146,7 +146,7 @@ impl Flusher {
 
     async fn encode_object(&self, memtable: &Arc<Memtable>, tenant: TenantId, day: Day) -> Result<(ObjectName, EncodedObject), FlushError> {
         let name = ObjectName::incoming(TableId { tenant: tenant.clone(), day }, self.disk_id, memtable.at(), CLASS);
-        let (memtable, owner, disk_id, version) = (memtable.clone(), tenant.clone(), self.disk_id, self.object_version);
+        let (memtable, owner, disk_id, version) = (memtable.clone(), tenant.clone(), self.disk_id, self.object_version.or_oldest());
         let encode = move || encode(&memtable, &owner, day, disk_id, version);
         let encoded = run_on_pool(self.seams.cpu.as_ref(), encode).await.map_err(|_| FlushError::Stopped)?;
         let (object, duplicates) = encoded.map_err(|source| FlushError::Encode { tenant, day, source })?;

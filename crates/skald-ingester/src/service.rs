@@ -27,7 +27,7 @@ use skald_rpc::{
     SelectedRows, TailError, TailRequest, TailStream,
 };
 use skald_runtime::chain;
-use skald_store::Catalog;
+use skald_store::{Catalog, ObjectVersion};
 use skald_wal::{SealedGeneration, Wal};
 use std::ops::Range;
 use std::sync::Arc;
@@ -57,6 +57,7 @@ pub struct IngesterDependencies {
     pub limits: Arc<dyn TenantLimits>,
     /// Where data objects go, and which are live.
     pub catalog: Arc<Catalog>,
+    pub object_version: ObjectVersion,
     /// Identity of the data directory.
     pub disk_id: DiskId,
     /// The disk id used in data object names. Equal to `disk_id` unless the ring knows the disk by another id.
@@ -113,11 +114,22 @@ impl Ingester {
     /// # Errors
     /// When the WAL directory cannot be used.
     pub fn open(parts: IngesterDependencies) -> Result<(Self, Vec<SealedGeneration>), RecoveryError> {
-        let IngesterDependencies { seams, config, limits, catalog, disk_id, known_as, is_replica, metrics, on_failure, on_full_disk } =
-            parts;
+        let IngesterDependencies {
+            seams,
+            config,
+            limits,
+            catalog,
+            object_version,
+            disk_id,
+            known_as,
+            is_replica,
+            metrics,
+            on_failure,
+            on_full_disk,
+        } = parts;
         let (wal, found, position) = recovery::open_wal(&seams, &config, disk_id, catalog.last_generation(known_as))?;
         let wal = Arc::new(wal);
-        let settings = Settings::of(&config);
+        let settings = Settings::of(&config, object_version);
         metrics.memory_bytes_limit.set(settings.memory_budget as i64);
         let shared = Arc::new(Shared::new(seams.disk.clone(), metrics.clone(), on_full_disk));
         shared.advance_log(position);
@@ -473,6 +485,7 @@ mod tests {
             config: Arc::default(),
             limits: Arc::new(Limits::default()),
             catalog: Arc::new(opened.expect("it is in memory").expect("it is empty")),
+            object_version: ObjectVersion::fixed(Some(4)),
             disk_id: DiskId(1),
             known_as: DiskId(1),
             is_replica: false,

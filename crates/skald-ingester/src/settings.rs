@@ -1,5 +1,5 @@
-use skald_block::FormatVersion;
 use skald_config::Config;
+use skald_store::ObjectVersion;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 const OBJECTS_MAX: u64 = 4096;
 
 /// When to seal, and when to refuse.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) target_bytes: u64,
     pub(crate) max_age: Duration,
@@ -20,11 +20,11 @@ pub(crate) struct Settings {
     /// Directories whose disks must have room.
     pub(crate) written_dirs: Vec<PathBuf>,
     pub(crate) objects_max: u64,
-    pub(crate) object_version: FormatVersion,
+    pub(crate) object_version: ObjectVersion,
 }
 
 impl Settings {
-    pub(crate) fn of(config: &Config) -> Self {
+    pub(crate) fn of(config: &Config, object_version: ObjectVersion) -> Self {
         let ingester = &config.ingester;
         let memory_budget = ingester.memory_budget.0.max(1 << 20);
         let floor = config.storage.free_space_floor.0;
@@ -40,7 +40,7 @@ impl Settings {
             backfill_floor: floor.saturating_add(margin),
             written_dirs: vec![config.storage.data_dir.clone(), config.wal_dir(), config.objects_dir()],
             objects_max: OBJECTS_MAX,
-            object_version: FormatVersion::at_most(config.storage.object_version),
+            object_version,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{Failure, Site, cluster, storage};
 use skald_compactor::Compactor;
-use skald_ring::Records;
+use skald_ring::{Records, Ring};
 use skald_runtime::{Routes, Runtime, chain};
 use skald_store::owner::is_of_cluster;
 use skald_store::{CacheSizes, Catalog, DataDir, ObjectStore, StoreError};
@@ -24,9 +24,10 @@ pub async fn compact(runtime: Runtime, records: Option<Arc<dyn Records>>) -> Res
     let site = Site { config, limits: runtime.tenant_limits()?, seams, metrics: runtime.metrics().clone(), disk, known_as: disk };
     let (store_ready, part) = (runtime.readiness().register("store"), runtime.readiness().register("compactor"));
     part.not_ready("listing the object store");
-    runtime.serve(Routes::new()).await?;
-    let store = match records {
-        Some(records) => cluster::bucket_to_compact(&runtime, records, url, store_ready).await,
+    let serving = runtime.serve(Routes::new()).await?;
+    let ring = records.map(|records| Ring::open(records, site.seams.clone()));
+    let store = match &ring {
+        Some(ring) => cluster::bucket_to_compact(&runtime, ring, url, store_ready).await,
         None => {
             store_ready.not_ready(format!("waiting for the object store {url}"));
             let (_, store) = storage::bucket(&runtime, &url, &|why| store_ready.not_ready(why)).await?;
@@ -35,8 +36,13 @@ pub async fn compact(runtime: Runtime, records: Option<Arc<dyn Records>>) -> Res
         }
     };
     let parts = site.catalog_parts();
-    let open = || SharedCompactor::open(&site, store.clone(), parts.clone());
+    let open = || SharedCompactor::open(&site, store.clone(), parts.clone(), ring.as_ref());
     let mut compactor = storage::retry_unavailable(&runtime, &|why| part.not_ready(why), "list", open, StoreError::kind).await?;
+    if let Some(ring) = &ring {
+        // Compactors on one host need no names of their own.
+        let address = cluster::instance_address(&runtime, serving.http)?;
+        runtime.on_stop("place among the compactors", ring.announce_compactor(&address, &address).end());
+    }
     part.ready();
     let task = async move {
         loop {
@@ -58,11 +64,20 @@ impl SharedCompactor {
     ///
     /// # Errors
     /// When the store does not answer.
-    pub async fn open(site: &Site, store: Arc<dyn ObjectStore>, parts: (CacheSizes, skald_store::Metrics)) -> Result<Self, StoreError> {
+    pub async fn open(
+        site: &Site,
+        store: Arc<dyn ObjectStore>,
+        parts: (CacheSizes, skald_store::Metrics),
+        ring: Option<&Ring>,
+    ) -> Result<Self, StoreError> {
         let has_copies = is_of_cluster(store.as_ref()).await?;
         let (sizes, metrics) = parts;
         let catalog = Arc::new(Catalog::open_for_compactor(store, site.seams.clock.clone(), sizes, metrics).await?);
-        let mut compactor = site.compactor(&site.objects(catalog.clone(), None));
+        let mut objects = site.objects(catalog.clone(), None);
+        if let Some(ring) = ring {
+            objects.version = site.object_version(ring);
+        }
+        let mut compactor = site.compactor(&objects);
         compactor.expect_copies(has_copies);
         Ok(SharedCompactor { compactor, catalog })
     }

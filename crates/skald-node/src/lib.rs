@@ -32,10 +32,11 @@ use skald_ingester::{AfterFlush, Ingester, RecoveryError};
 use skald_model::DiskId;
 use skald_model::seam::{CpuPool, Seams};
 use skald_querier::Querier;
+use skald_ring::Ring;
 use skald_runtime::{Metrics, Routes, chain};
 use skald_store::tier::{Tier, TierMetrics, TierSettings};
 use skald_store::upload::{UploadMetrics, UploadSettings, Uploader, UploaderDependencies};
-use skald_store::{CacheSizes, Catalog, ObjectStore, StoreError};
+use skald_store::{CacheSizes, Catalog, ObjectStore, ObjectVersion, StoreError};
 use skald_wal::SealedGeneration;
 use std::error::Error;
 use std::sync::Arc;
@@ -65,6 +66,8 @@ pub struct Objects {
     pub tier: Option<Tier>,
     /// The tenants' delete requests.
     pub deletes: Deletes,
+    /// The version of new ones.
+    pub version: ObjectVersion,
 }
 
 impl Objects {
@@ -106,7 +109,14 @@ impl Site {
     /// Wraps a shared catalogue. `news` reports deletes accepted by other processes.
     pub fn shared_objects(&self, catalog: Arc<Catalog>, tier: Option<Tier>, news: Arc<dyn BookNotifier>) -> Objects {
         let deletes = Deletes::of_catalog(catalog.clone(), self.seams.clone(), news);
-        Objects { catalog, tier, deletes }
+        Objects { catalog, tier, deletes, version: ObjectVersion::fixed(self.config.storage.object_version) }
+    }
+
+    /// The version that the setting pins, or else the newest that all processes of the ring read.
+    pub(crate) fn object_version(&self, ring: &Ring) -> ObjectVersion {
+        let pinned = self.config.storage.object_version;
+        let ring = ring.clone();
+        ObjectVersion::new(move || pinned.or_else(|| ring.object_version()))
     }
 
     /// Routes of the delete API.
@@ -139,6 +149,7 @@ impl Site {
             config: self.config.clone(),
             limits: self.limits.clone(),
             catalog: objects.catalog.clone(),
+            object_version: objects.version.clone(),
             disk_id: self.disk,
             known_as: self.known_as,
             is_replica: objects.catalog.is_shared(),
@@ -177,7 +188,7 @@ impl Site {
             settings: UploadSettings {
                 target_size: storage.upload_target_size.0,
                 max_delay: storage.upload_max_delay,
-                object_version: storage.object_version,
+                object_version: objects.version.clone(),
             },
             tier,
             catalog: objects.catalog.clone(),
@@ -194,6 +205,7 @@ impl Site {
             limits: self.limits.clone(),
             catalog: objects.catalog.clone(),
             deletes: objects.deletes.clone(),
+            object_version: objects.version.clone(),
             disk_id: self.known_as,
             seams: self.seams.clone(),
             metrics: self.metrics.register(skald_compactor::Metrics::register),

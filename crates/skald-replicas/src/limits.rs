@@ -29,14 +29,22 @@ pub enum Division {
     /// So many share the tenant's rates of pushes and of backfill.
     Distributors(usize),
     /// The member with this id takes its share of the tenant's streams.
-    Ingester(Arc<str>, Arc<View>),
+    Ingester {
+        id: Arc<str>,
+        view: Arc<View>,
+        /// Whether it may also have active streams that were placed by token; see [`View::has_unannounced`].
+        has_token_streams: bool,
+    },
 }
 
 impl Division {
     fn is_same(&self, other: &Division) -> bool {
         match (self, other) {
             (Division::Distributors(one), Division::Distributors(two)) => one == two,
-            (Division::Ingester(_, one), Division::Ingester(_, two)) => Arc::ptr_eq(one, two),
+            (
+                Division::Ingester { view: one, has_token_streams: had, .. },
+                Division::Ingester { view: two, has_token_streams: has, .. },
+            ) => Arc::ptr_eq(one, two) && had == has,
             _ => false,
         }
     }
@@ -51,12 +59,16 @@ impl Division {
                     ..whole.clone()
                 }
             }
-            Division::Ingester(id, view) => {
+            Division::Ingester { id, view, has_token_streams } => {
                 let (parts, all) = (crate::push::parts(whole), whole.max_global_streams_per_user);
-                let is_own = |part: &u64| view.owners(part_token(tenant, *part)).iter().any(|owner| *owner.id == **id);
-                // A distributor with another view may send it a part although it owns none.
-                let share = all.div_ceil(parts as usize).saturating_mul((0..parts).filter(is_own).count().max(1));
-                // Streams fall into parts by their hash. This is four standard deviations or more.
+                let place = view.members.iter().position(|member| *member.id == **id && !member.is_lost());
+                let mut fraction = view.shard(tenant, parts).share(place);
+                if *has_token_streams {
+                    let is_own = |part: &u64| view.owners(part_token(tenant, *part)).iter().any(|owner| *owner.id == **id);
+                    fraction += (0..parts).filter(is_own).count() as f64 / parts as f64;
+                }
+                let share = (all as f64 * fraction).ceil() as usize;
+                // Streams are placed by their hash. This is four standard deviations or more.
                 Limits { max_global_streams_per_user: share.saturating_add(4 * share.isqrt()).min(all), ..whole.clone() }
             }
         }
@@ -93,17 +105,25 @@ mod tests {
     fn every_ingester_has_room_for_its_streams_of_a_tenant_at_the_limit() {
         const STREAMS: usize = 1000;
         let streams: Vec<_> = (0..STREAMS).map(|number| skald_testkit::labels(&[("pod", &number.to_string())])).collect();
-        for (count, zones, rate) in [(3, 3, 16.0), (4, 3, 16.0), (4, 4, 8.0), (5, 3, 100.0), (30, 3, 4.0), (30, 30, 400.0)] {
+        for (count, zones, rate) in
+            [(3, 3, 16.0), (4, 3, 16.0), (4, 4, 8.0), (5, 3, 100.0), (30, 3, 4.0), (30, 3, 24.0), (9, 4, 99.0), (30, 30, 400.0)]
+        {
             let mut members = Vec::new();
             (0..count).for_each(|number| members.push(crate::testing::member(number, &(number % zones).to_string(), &members)));
             let whole = Limits { ingestion_rate_mb: rate, max_global_streams_per_user: STREAMS, ..Limits::default() };
             let (view, tenant) = (Arc::new(View::new(1, 3, members)), crate::testing::tenant());
-            let owners = |labels| view.owners(skald_ring::stream_token(&tenant, labels, crate::push::parts(&whole)));
-            let copies: Vec<_> = streams.iter().flat_map(owners).collect();
-            for id in view.members.iter().map(|member| member.id.as_str()) {
-                let held = copies.iter().filter(|owner| owner.id == id).count();
-                let limit = Division::Ingester(id.into(), view.clone()).of(&tenant, &whole).max_global_streams_per_user;
+            let parts = crate::push::parts(&whole);
+            let shard = view.shard(&tenant, parts);
+            let by_shard: Vec<_> = streams.iter().map(|labels| shard.owners(labels)).collect();
+            let by_token: Vec<_> = streams.iter().map(|labels| view.owners(skald_ring::stream_token(&tenant, labels, parts))).collect();
+            for (place, member) in view.members.iter().enumerate() {
+                let id = member.id.as_str();
+                let division = |has_token_streams| Division::Ingester { id: id.into(), view: view.clone(), has_token_streams };
+                let held = by_shard.iter().filter(|owners| owners.contains(&place)).count();
+                let limit = division(false).of(&tenant, &whole).max_global_streams_per_user;
                 assert!(held == 0 || (held..=held + held / 4 + 100).contains(&limit), "{id} of {count} holds {held} and may hold {limit}");
+                let in_upgrade = by_shard.iter().zip(&by_token).filter(|(new, old)| new.contains(&place) || old.contains(&member)).count();
+                assert!(in_upgrade <= division(true).of(&tenant, &whole).max_global_streams_per_user, "{id} of {count}");
             }
         }
     }

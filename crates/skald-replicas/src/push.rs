@@ -19,7 +19,7 @@ use tracing::{Instrument, info_span};
 /// everywhere.
 const RATE_OF_SET: f64 = 4.0;
 
-/// Replication sets that the streams of a tenant are spread over, at most.
+/// The size of a tenant's shard, in replication sets.
 pub fn parts(limits: &Limits) -> u64 {
     (limits.ingestion_rate_mb / RATE_OF_SET).max(1.0) as u64
 }
@@ -113,10 +113,15 @@ impl Inner {
         let parts = parts(&self.limits.limits(tenant));
         let mut plan =
             Plan { quorum: view.quorum(), copies: view.copies, calls: BTreeMap::new(), asked: Vec::with_capacity(streams.len()) };
-        let mut owners: FxHashMap<u32, Vec<usize>> = FxHashMap::default();
+        let shard = view.shard(tenant, parts);
+        let mut callable: FxHashMap<Vec<usize>, Vec<usize>> = FxHashMap::default();
         for (number, stream) in streams.iter().enumerate() {
-            let token = stream_token(tenant, &stream.labels, parts);
-            let owners = owners.entry(token).or_insert_with(|| self.owners(view, token));
+            // An ingester that knows no shards sizes its stream limit by the tokens that it owns.
+            let owners = match view.has_unannounced {
+                true => token_owners(view, stream_token(tenant, &stream.labels, parts)),
+                false => shard.owners(&stream.labels),
+            };
+            let owners = callable.entry(owners).or_insert_with_key(|owners| self.callable(view, owners));
             if owners.len() < plan.quorum {
                 let text =
                     format!("at least {} live ingesters in different zones are required, could only find {}", plan.quorum, owners.len());
@@ -128,10 +133,8 @@ impl Inner {
         Ok(plan)
     }
 
-    /// Member indexes of the replicas for `token`. Skips slow members if there are enough others.
-    fn owners(&self, view: &View, token: u32) -> Vec<usize> {
-        let place = |owner: &skald_ring::Member| view.members.iter().position(|member| std::ptr::eq(member, owner));
-        let owners: Vec<usize> = view.owners(token).into_iter().filter_map(place).collect();
+    /// Those of a stream's `owners` that get its pushes. Skips slow members if there are enough others.
+    fn callable(&self, view: &View, owners: &[usize]) -> Vec<usize> {
         // If two members share an address, the older one is gone even if etcd does not show it. Calling both would count one disk twice.
         let came = |place: usize| (view.members[place].since, place);
         let has_successor = |place: usize| {
@@ -143,6 +146,12 @@ impl Inner {
         let awake: Vec<usize> = owners.iter().copied().filter(|place| !rests(place)).collect();
         if awake.len() >= view.quorum() { awake } else { owners }
     }
+}
+
+/// Member indexes of the replicas for `token`.
+fn token_owners(view: &View, token: u32) -> Vec<usize> {
+    let place = |owner: &skald_ring::Member| view.members.iter().position(|member| std::ptr::eq(member, owner));
+    view.owners(token).into_iter().filter_map(place).collect()
 }
 
 #[cfg(test)]

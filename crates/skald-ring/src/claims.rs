@@ -26,8 +26,8 @@ impl Claims {
 pub(crate) struct Sorted {
     /// Sorted by token.
     claims: Vec<Claim>,
-    /// Number of distinct zones.
-    zones: usize,
+    /// The number of members in each zone.
+    zone_sizes: Vec<usize>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -43,18 +43,22 @@ impl Sorted {
         let takers = takers(members, quorum);
         let zones: BTreeSet<Zone<'_>> = takers.iter().map(|place| members[*place].zone()).collect();
         let numbers: BTreeMap<Zone<'_>, u32> = zones.into_iter().zip(0..).collect();
+        let mut zone_sizes = vec![0; numbers.len()];
+        for place in &takers {
+            zone_sizes[numbers[&members[*place].zone()] as usize] += 1;
+        }
         let claims = takers.into_iter().flat_map(|place| {
             let (member, zone) = (place as u32, numbers[&members[place].zone()]);
             members[place].tokens.iter().map(move |token| Claim { token: *token, member, zone })
         });
         let mut claims: Vec<Claim> = claims.collect();
         claims.sort_unstable_by_key(|claim| (claim.token, claim.member));
-        Sorted { claims, zones: numbers.len() }
+        Sorted { claims, zone_sizes }
     }
 
     /// Indexes of the first `copies` members in distinct zones, clockwise from `token`. Fewer if there are not enough zones.
     pub(crate) fn owners(&self, token: u32, copies: usize) -> Vec<usize> {
-        let wanted = copies.min(self.zones);
+        let wanted = copies.min(self.zone_sizes.len());
         let start = self.claims.partition_point(|claim| claim.token < token);
         let mut owners: Vec<Claim> = Vec::with_capacity(wanted);
         for claim in self.claims[start..].iter().chain(&self.claims[..start]) {
@@ -66,6 +70,31 @@ impl Sorted {
             }
         }
         owners.iter().map(|owner| owner.member as usize).collect()
+    }
+
+    /// Indexes of about `size` distinct members clockwise from `token`, grouped by zone. They are of as many zones as possible, and each
+    /// zone gives the same number if it has them.
+    pub(crate) fn walk(&self, token: u32, size: usize) -> Vec<Vec<usize>> {
+        let zones = size.min(self.zone_sizes.len());
+        let per_zone = size.div_ceil(zones.max(1));
+        let start = self.claims.partition_point(|claim| claim.token < token);
+        let mut chosen: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+        let mut full_zones = 0;
+        for claim in self.claims[start..].iter().chain(&self.claims[..start]) {
+            if full_zones == zones {
+                break;
+            }
+            if chosen.len() == zones && !chosen.contains_key(&claim.zone) {
+                continue;
+            }
+            let wanted = per_zone.min(self.zone_sizes[claim.zone as usize]);
+            let members = chosen.entry(claim.zone).or_default();
+            if members.len() < wanted && !members.contains(&(claim.member as usize)) {
+                members.push(claim.member as usize);
+                full_zones += usize::from(members.len() == wanted);
+            }
+        }
+        chosen.into_values().collect()
     }
 
     /// The fraction of the key space that each member owns, by member index.

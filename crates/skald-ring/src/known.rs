@@ -1,5 +1,6 @@
 //! The ring's records, decoded as they arrive.
 
+use crate::formats::Formats;
 use crate::member::disk_text;
 use crate::records::{Lease, Record, RecordChanges, Snapshot};
 use crate::view::Name;
@@ -19,6 +20,8 @@ pub(crate) const DELETES: &str = "deletes";
 pub(crate) const NO_DELETES: &str = "no-deletes";
 /// Liveness records by role, attached to leases.
 const ALIVE: &str = "alive/";
+/// The formats that each live process reads, on the lease of its liveness record.
+const READS: &str = "reads/";
 /// How far distributors saw the members' logs reach.
 const WITNESSED: &str = "witnessed/";
 
@@ -37,6 +40,9 @@ pub(crate) struct Progress {
     /// This member's view, if etcd has an older ring than some member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offer: Option<OfferedView>,
+    /// The formats that it read when it last ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reads: Option<Formats>,
 }
 
 /// A view that etcd does not have.
@@ -52,6 +58,7 @@ pub(crate) struct OfferedView {
 /// Which kind of process is alive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
+    Compactor,
     Distributor,
     Ingester,
     Querier,
@@ -61,6 +68,7 @@ pub(crate) enum Role {
 impl Role {
     fn folder(self) -> &'static str {
         match self {
+            Role::Compactor => "alive/compactor/",
             Role::Distributor => "alive/distributor/",
             Role::Ingester => "alive/ingester/",
             Role::Querier => "alive/querier/",
@@ -75,6 +83,11 @@ impl Role {
 
 pub(crate) fn progress_record(id: &str) -> String {
     format!("{PROGRESS}{id}")
+}
+
+/// The record with the formats of the process whose liveness record is `alive`.
+pub(crate) fn formats_record(alive: &str) -> String {
+    alive.replacen(ALIVE, READS, 1)
 }
 
 pub(crate) fn witness_record(mark: &LogMark, witness: u64) -> String {
@@ -94,6 +107,8 @@ pub(crate) struct RingRecords {
     pub no_deletes: Option<u64>,
     progress: BTreeMap<String, Progress>,
     alive: BTreeMap<String, NameHolder>,
+    /// By the name of the liveness record.
+    reads: BTreeMap<String, Formats>,
     witnessed: BTreeMap<String, LogMark>,
 }
 
@@ -132,6 +147,8 @@ impl RingRecords {
                 self.no_deletes = None;
             } else if let Some(id) = name.strip_prefix(PROGRESS) {
                 self.progress.remove(id);
+            } else if let Some(process) = name.strip_prefix(READS) {
+                self.reads.remove(&format!("{ALIVE}{process}"));
             } else {
                 self.alive.remove(&name);
                 self.witnessed.remove(&name);
@@ -156,6 +173,8 @@ impl RingRecords {
             self.progress.insert(id.to_owned(), serde_json::from_slice(&value).map_err(unreadable)?);
         } else if name.starts_with(ALIVE) {
             self.alive.insert(name, NameHolder { lease: lease.unwrap_or(Lease(0)), owns: value });
+        } else if let Some(process) = name.strip_prefix(READS) {
+            self.reads.insert(format!("{ALIVE}{process}"), serde_json::from_slice(&value).map_err(unreadable)?);
         } else if name.starts_with(WITNESSED) {
             self.witnessed.extend(String::from_utf8_lossy(&value).parse().ok().map(|mark| (name, mark)));
         }
@@ -205,6 +224,18 @@ impl RingRecords {
 
     pub(crate) fn is_alive(&self, ingester: &str) -> bool {
         self.alive.contains_key(&Role::Ingester.record(ingester))
+    }
+
+    /// What each live process reads, and each member that may come back. `None` for one that announces nothing.
+    pub(crate) fn formats(&self) -> impl Iterator<Item = Option<Formats>> {
+        let live = self.alive.keys().map(|name| self.reads.get(name).copied());
+        let members = self.view.iter().flat_map(|view| &view.members).filter(|member| !member.is_lost());
+        live.chain(members.filter_map(|member| self.progress(member)).map(|progress| progress.reads))
+    }
+
+    /// Whether the cluster has a process of 0.3.0 or earlier.
+    pub(crate) fn has_unannounced(&self) -> bool {
+        self.formats().any(|formats| formats.is_none())
     }
 
     /// All live processes of a role.

@@ -1,7 +1,7 @@
 //! The hash ring: who is a member, which tokens it has, and which members own a key.
 //!
-//! A key is the hash of a tenant and a partition of its streams ([`stream_token`]). Its owners are the first members in distinct zones,
-//! clockwise from the key ([`View::owners`]). A [`View`] is plain data. A [`Ring`] keeps it current by watching [`Records`] in etcd. A
+//! A tenant's [`Shard`] is the first members of each zone, clockwise from the hash of its name, and its streams are spread evenly over
+//! those. A [`View`] is plain data. A [`Ring`] keeps it current by watching [`Records`] in etcd. A
 //! [`Membership`] is an ingester's place in the ring.
 //!
 //! The ring has these records:
@@ -10,6 +10,7 @@
 //! - `members/<id>`: written only by that member. Holds the view it has saved, the view up to which it has stored its acknowledged entries,
 //!   and a counter.
 //! - `alive/<role>/<id>`: attached to a lease. A member without one is shown as away but stays in the ring.
+//! - `reads/<role>/<id>`: on the same lease. The formats that the process reads.
 //! - `witnessed/<disk>/<run>/<witness>`: how far a distributor saw a member's log reach. The member deletes it within a minute.
 //! - `deletes` and `no-deletes`: the newest version of the delete requests, and the newest that has none.
 //!
@@ -18,6 +19,7 @@
 
 mod claims;
 pub mod conformance;
+mod formats;
 mod known;
 mod member;
 mod membership;
@@ -31,17 +33,20 @@ mod remembered;
 mod ring;
 mod rules;
 mod saved;
+mod shard;
 mod spread;
 mod store_claim;
 mod view;
 mod witness;
 
+pub use formats::OBJECT_VERSION;
 pub use member::{Member, MemberState};
 pub use membership::{MemberStanding, Membership, Registration, discard_identity};
 pub use memory::{Backup, MemoryRecords};
 pub use presence::Announcement;
 pub use records::Records;
 pub use ring::{Ring, RingError};
+pub use shard::Shard;
 pub use spread::{TOKENS, tokens_for};
 pub use store_claim::StoreClaim;
 pub use view::View;
@@ -49,8 +54,8 @@ pub use view::View;
 use skald_model::{Labels, TenantId};
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// A stream's position on the ring. A tenant's streams share a token if their fingerprints are equal modulo `parts`, so with one part they
-/// all do.
+/// A stream's position on the ring while [`View::has_unannounced`]. A tenant's streams share a token if their fingerprints are equal modulo
+/// `parts`, so with one part they all do.
 pub fn stream_token(tenant: &TenantId, labels: &Labels, parts: u64) -> u32 {
     part_token(tenant, labels.fingerprint().0 % parts.max(1))
 }

@@ -1,6 +1,7 @@
 //! Process liveness, as a record attached to a lease.
 
-use crate::known::{NameHolder, Role};
+use crate::formats::Formats;
+use crate::known::{NameHolder, Role, formats_record};
 use crate::records::{Change, Expected, Lease, RecordsError};
 use crate::{Ring, RingError};
 use futures::FutureExt;
@@ -120,7 +121,9 @@ impl Presence {
         };
         (self.lease, self.due) = (Some(lease), now + EVERY);
         let put = Change::Put { name: self.record.clone(), value: self.owns.clone(), lease: Some(lease) };
-        self.was_known |= records.commit(&[Expected { name: &self.record, revision: 0 }], vec![put]).await?;
+        let value = serde_json::to_vec(&Formats::OWN).expect("it is plain data");
+        let formats = Change::Put { name: formats_record(&self.record), value, lease: Some(lease) };
+        self.was_known |= records.commit(&[Expected { name: &self.record, revision: 0 }], vec![put, formats]).await?;
         Ok(())
     }
 
@@ -183,6 +186,11 @@ impl Ring {
     /// Announces this process as a querier; queriers share large queries. `address` is its gRPC address.
     pub fn announce_querier(&self, id: &str, address: &str) -> Announcement {
         self.announce(Role::Querier, id, address)
+    }
+
+    /// Announces this process as a compactor; compactors share the merging. `address` is its HTTP address.
+    pub fn announce_compactor(&self, id: &str, address: &str) -> Announcement {
+        self.announce(Role::Compactor, id, address)
     }
 
     fn announce(&self, role: Role, id: &str, address: &str) -> Announcement {

@@ -1,3 +1,4 @@
+use crate::formats::OldestReader;
 use crate::known::{DELETES, NO_DELETES, RingRecords, Role, Unreadable, VIEW};
 use crate::orphaned::SuspectCounters;
 use crate::records::{Change, Expected, Records, RecordsError};
@@ -47,6 +48,7 @@ struct State {
     doubt: SuspectCounters,
     /// The last attempt to follow etcd failed.
     is_away: bool,
+    oldest: OldestReader,
 }
 
 /// Why the ring could not be read or changed.
@@ -183,6 +185,22 @@ impl Ring {
     /// gRPC addresses of the live queriers.
     pub fn querier_addresses(&self) -> Vec<String> {
         self.addresses(Role::Querier)
+    }
+
+    /// HTTP addresses of the live compactors, in the order of their names.
+    pub fn compactor_addresses(&self) -> Vec<String> {
+        self.addresses(Role::Compactor)
+    }
+
+    /// The newest version of data objects that every process reads. `None` until etcd has answered, and while it lacks the ring.
+    pub fn object_version(&self) -> Option<usize> {
+        let version = self.0.state.lock().oldest.object_version(self.0.seams.clock.monotonic());
+        version.filter(|_| !self.view().is_contested)
+    }
+
+    /// Whether [`View::has_unannounced`] was true at any moment of this last stretch of time.
+    pub fn had_unannounced(&self, within: Duration) -> bool {
+        self.0.state.lock().oldest.had_unannounced(within, self.0.seams.clock.monotonic())
     }
 
     fn addresses(&self, role: Role) -> Vec<String> {
@@ -381,6 +399,7 @@ impl Ring {
     }
 
     fn install(&self, state: &mut State) {
+        state.oldest.update(&state.known, self.0.seams.clock.monotonic());
         let (known, current) = (&state.known, self.view());
         // A new ingester may be the first to reach an emptied etcd. Its ring does not show that the former members are gone.
         let is_working = known.view.as_deref().is_some_and(View::is_working);
@@ -401,7 +420,7 @@ impl Ring {
         // Until etcd has responded, assume that every member is alive.
         let is_alive = |member: &Member| known.revision == 0 || known.is_alive(&member.id);
         let is_contested = view.number == 0 || (known.revision > 0 && !known.includes(view.name())) || known.is_disputed();
-        let view = View { is_contested, ..view.with_alive(is_alive) };
+        let view = View { is_contested, has_unannounced: known.has_unannounced(), ..view.with_alive(is_alive) };
         self.0.view.send_if_modified(|current| {
             let is_other = **current != view;
             if is_other {

@@ -8,6 +8,8 @@ mod lost_disks;
 mod members;
 mod metrics;
 mod records;
+mod shards;
 mod support;
+mod upgrades;
 mod views;
 mod witnesses;

@@ -1,8 +1,8 @@
 use crate::claims::Claims;
 use crate::member::Zone;
-use crate::{Member, MemberState, StoreClaim};
+use crate::{Member, MemberState, Shard, StoreClaim, part_token};
 use serde::{Deserialize, Serialize};
-use skald_model::DiskId;
+use skald_model::{DiskId, TenantId};
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -26,6 +26,8 @@ pub struct View {
     /// Whether etcd has lost data: its ring is missing, or does not descend from this view or a member's. Membership is uncertain until the
     /// ring is restored.
     pub is_contested: bool,
+    /// Whether the cluster has a process of 0.3.0 or earlier, which announces no formats and knows no [`Shard`]. Not stored.
+    pub has_unannounced: bool,
     /// Distinguishes views with the same number.
     pub(crate) mark: u32,
     /// This view's most recent ancestors.
@@ -80,7 +82,19 @@ impl View {
     pub fn new(number: u64, copies: usize, mut members: Vec<Member>) -> Self {
         members.sort_by(|a, b| (&a.id, a.is_lost(), a.disk).cmp(&(&b.id, b.is_lost(), b.disk)));
         let (earlier, ancestors, claims) = (Vec::new(), Vec::new(), Claims::default());
-        View { number, copies, members, placed_since: 0, store: None, earlier, is_contested: false, mark: 0, ancestors, claims }
+        View {
+            number,
+            copies,
+            members,
+            placed_since: 0,
+            store: None,
+            earlier,
+            is_contested: false,
+            has_unannounced: false,
+            mark: 0,
+            ancestors,
+            claims,
+        }
     }
 
     /// The view that follows this one, with these copies and members.
@@ -146,6 +160,13 @@ impl View {
         self.claims.of(self).owners(token, self.copies).into_iter().map(|place| &self.members[place]).collect()
     }
 
+    /// The members that take a tenant's streams: enough for `sets` replication sets, clockwise from the tenant's token. Skips the same
+    /// members as [`View::owners`].
+    pub fn shard(&self, tenant: &TenantId, sets: u64) -> Shard {
+        let size = (sets.max(1) as usize).saturating_mul(self.copies);
+        Shard::new(self, &self.claims.of(self).walk(part_token(tenant, 0), size))
+    }
+
     /// The number of disks that must have an entry before it is acknowledged.
     pub fn quorum(&self) -> usize {
         quorum(self.copies)
@@ -188,7 +209,7 @@ impl View {
 
     /// As it comes back from where it was stored.
     pub(crate) fn as_stored(&self) -> View {
-        View { is_contested: false, ..self.with_alive(|_| true) }
+        View { is_contested: false, has_unannounced: false, ..self.with_alive(|_| true) }
     }
 
     /// Whether `disk` belongs to a member that is not lost, so that a push may count on it.

@@ -6,7 +6,7 @@
 use skald_config::{ByteSize, Config, Limits, Mode};
 use skald_model::{Day, DiskId, Generation, GenerationPart, TenantId, Timestamp};
 use skald_replicas::parts;
-use skald_ring::{Member, MemberState, View, stream_token, tokens_for};
+use skald_ring::{Member, MemberState, View, tokens_for};
 use skald_store::manifest::{Content, Manifest, NamedFile, Writer};
 use skald_store::{ObjectName, TableId};
 use skald_testkit::{SeededRandom, labels};
@@ -18,7 +18,7 @@ const MB_PER_INGESTER: f64 = 5.0;
 /// Streams in one push.
 const STREAMS: usize = 100;
 /// Stored bytes of a merged object, and how much smaller they are than lines.
-const MERGED: f64 = 256e6;
+const MERGED: f64 = 64e6;
 const DENSITY: f64 = 4.4;
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -63,8 +63,9 @@ fn row(view: &View, tenants: usize) -> String {
     let limits = Limits { ingestion_rate_mb: (2.0 * megabytes).max(Limits::default().ingestion_rate_mb), ..Limits::default() };
     let tenant = TenantId::parse("tenant").expect("it is a name");
     let holders = |streams: usize| -> BTreeSet<DiskId> {
-        let token = |number: usize| stream_token(&tenant, &labels(&[("pod", &format!("pod-{number}"))]), parts(&limits));
-        (0..streams).flat_map(|number| view.owners(token(number)).into_iter().map(|member| member.disk)).collect()
+        let shard = view.shard(&tenant, parts(&limits));
+        let owners = |number: usize| shard.owners(&labels(&[("pod", &format!("pod-{number}"))]));
+        (0..streams).flat_map(owners).map(|place| view.members[place].disk).collect()
     };
     let holders_of_all = holders(10_000);
     // Flushes within the delay are joined, unless they are large.

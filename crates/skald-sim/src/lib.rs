@@ -115,7 +115,7 @@ impl World {
         let (spawner, store) = (SimSpawner::new(), self.remote.clone().expect("there is a remote store"));
         let site = self.site(&spawner, SimDisk::with_clock(self.clock.clone())).expect("an empty disk works");
         let work = async {
-            let Ok(mut compactor) = SharedCompactor::open(&site, store, site.catalog_parts()).await else { return };
+            let Ok(mut compactor) = SharedCompactor::open(&site, store, site.catalog_parts(), None).await else { return };
             for _ in 0..runs {
                 compactor.run_once().await;
             }

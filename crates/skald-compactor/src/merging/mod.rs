@@ -188,7 +188,7 @@ impl Compactor {
     }
 
     fn object_version(&self) -> FormatVersion {
-        FormatVersion::at_most(self.config.storage.object_version)
+        self.object_version.or_oldest()
     }
 
     /// Merges `sources` through `sieve`. Returns `None` if a source is unreadable; merges skip that object for a while.

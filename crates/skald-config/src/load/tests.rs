@@ -86,7 +86,7 @@ fn defaults_follow_the_kind_of_process_and_its_memory() {
     assert_eq!(single.config.server.http_listen_address, "127.0.0.1");
     assert_eq!(single.config, single.defaults);
     // In a cluster, a process of an earlier release may have to read the objects.
-    assert_eq!((service.storage.object_version, single.config.storage.object_version), (3, 4));
+    assert_eq!((service.storage.object_version, single.config.storage.object_version), (None, Some(4)));
     let told = load(&source(&[("SKALD_MEMORY_LIMIT", "1GB")]), &disk).expect("it is a size").config;
     assert_eq!(told.ingester.memory_budget, ByteSize::mib(256));
 }

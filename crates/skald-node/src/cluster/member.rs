@@ -63,7 +63,7 @@ impl MemberIngester {
         let tier = site.tier(store_check.store(), true).await?;
         let (sizes, metrics) = site.catalog_parts();
         let catalog = Catalog::open_for_ingester(Arc::new(tier.clone()), site.seams.clock.clone(), sizes, metrics).await?;
-        let objects = site.objects(Arc::new(catalog), Some(tier));
+        let objects = Objects { version: site.object_version(ring), ..site.objects(Arc::new(catalog), Some(tier)) };
         let (ingester, found) = site.ingester(&objects, on_failure, on_full_disk)?;
         let uploader = site.uploader(&objects, &ingester).ok_or("an ingester of a cluster uploads to a bucket")?;
         let member = MemberIngester { ingester, uploader, membership, known_as, objects, store_check, site, leaves: Arc::default() };

@@ -38,6 +38,9 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest push sent to an ingester, roughly its decompressed size. Distributors have a lower limit.
 const PUSH_BYTES_MAX: usize = 1 << 30;
 
+/// Longer than a stream counts against its ingester's limit after its last push.
+const STREAMS_STAY: Duration = Duration::from_secs(2 * 3600);
+
 /// A process that follows the ring.
 struct Joined {
     ring: Ring,
@@ -86,7 +89,7 @@ impl Joined {
     fn divided(&self, whole: Arc<dyn TenantLimits>, ingester: Option<Arc<str>>) -> Arc<dyn TenantLimits> {
         let ring = self.ring.clone();
         let divide = move || match &ingester {
-            Some(id) => Division::Ingester(id.clone(), ring.view()),
+            Some(id) => Division::Ingester { id: id.clone(), view: ring.view(), has_token_streams: ring.had_unannounced(STREAMS_STAY) },
             None => Division::Distributors(ring.distributors()),
         };
         Arc::new(DividedLimits::new(whole, divide))
@@ -115,15 +118,9 @@ pub fn view_numbers(ring: &Ring, spawner: &dyn Spawner) -> Arc<ViewNumbers> {
 }
 
 /// The bucket of a compactor that belongs to a cluster. Waits until it can be used.
-pub(crate) async fn bucket_to_compact(
-    runtime: &Runtime,
-    records: Arc<dyn Records>,
-    url: BucketUrl,
-    part: ComponentStatus,
-) -> Arc<dyn ObjectStore> {
-    let ring = Ring::open(records, runtime.seams().clone());
-    let check = StoreCheck::new(&ring, runtime.config(), runtime.seams());
-    bucket::connect(runtime, &ring, &check, url, bucket::BucketUse::Compacting, part);
+pub(crate) async fn bucket_to_compact(runtime: &Runtime, ring: &Ring, url: BucketUrl, part: ComponentStatus) -> Arc<dyn ObjectStore> {
+    let check = StoreCheck::new(ring, runtime.config(), runtime.seams());
+    bucket::connect(runtime, ring, &check, url, bucket::BucketUse::Compacting, part);
     check.confirmed().await;
     check.store()
 }
@@ -165,7 +162,7 @@ fn instance_id(runtime: &Runtime) -> Result<String, Failure> {
 }
 
 /// The address to advertise for the listener on `listening`.
-fn instance_address(runtime: &Runtime, listening: SocketAddr) -> Result<String, Failure> {
+pub(crate) fn instance_address(runtime: &Runtime, listening: SocketAddr) -> Result<String, Failure> {
     let port = listening.port();
     let host = match &runtime.config().ring.instance_addr {
         Some(host) => host.clone(),

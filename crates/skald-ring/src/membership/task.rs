@@ -2,6 +2,7 @@
 
 use super::standing::{MemberStanding, obstacle};
 use super::{DesiredState, Log};
+use crate::formats::Formats;
 use crate::known::{Progress, RingRecords, Role, progress_record};
 use crate::presence::{Presence, TTL, WriteFailures};
 use crate::put_back::{offer, put_back};
@@ -302,7 +303,7 @@ impl Task {
             // Keep the progress reported before the last restart.
             let stored = told.map_or(0, |told| told.stored).max(wanted.stored);
             let (counter, saved, offer) = (self.identity.counter, self.saved_number, offer(known, &view, disk));
-            let progress = Progress { disk, counter, saved, stored, offer };
+            let progress = Progress { disk, counter, saved, stored, offer, reads: Some(Formats::OWN) };
             // A copy of the disk has raised the counter meanwhile, which the next step notices.
             if told.is_some_and(|told| *told == progress || told.counter > counter) {
                 return None;

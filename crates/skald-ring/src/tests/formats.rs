@@ -1,4 +1,5 @@
 use super::support::{grown, member};
+use crate::formats::Formats;
 use crate::known::Progress;
 use crate::saved::Identity;
 use crate::{MemberState, StoreClaim, View};
@@ -34,8 +35,10 @@ fn records_and_files_are_read_as_they_were_written() {
     let identity = Identity { disk: DiskId(10), counter: 2, log: (0, 0) };
     assert_eq!(serde_json::from_str(r#"{"disk":"0000000000000000000000000000000a","counter":2}"#).ok(), Some(identity));
     check(&Identity { log: (3, 4), ..identity }, r#"{"disk":"0000000000000000000000000000000a","counter":2,"log":[3,4]}"#);
-    let progress = Progress { disk: DiskId(10), counter: 2, saved: 3, stored: 4, offer: None };
+    let progress = Progress { disk: DiskId(10), counter: 2, saved: 3, stored: 4, offer: None, reads: None };
     check(&progress, r#"{"disk":"0000000000000000000000000000000a","counter":2,"saved":3,"stored":4}"#);
+    let announcing = Progress { reads: Some(Formats { object: 4 }), ..progress };
+    check(&announcing, r#"{"disk":"0000000000000000000000000000000a","counter":2,"saved":3,"stored":4,"reads":{"object":4}}"#);
 }
 
 proptest! {

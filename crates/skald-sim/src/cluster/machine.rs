@@ -176,7 +176,7 @@ impl Machine {
         *self.release.lock() = release;
         self.configure(|config| {
             config.compactor.columnar_lines = release == Release::Current;
-            config.storage.object_version = if release == Release::Current { 4 } else { 3 };
+            config.storage.object_version = (release == Release::Previous).then_some(3);
         });
     }
 
@@ -442,12 +442,14 @@ impl ProcessSetup {
                 self.wait_for_stop().await;
             }
             Role::Compactor => {
+                let ring = self.ring(&seams);
                 let mut compactor = loop {
-                    match SharedCompactor::open(&site, cluster.bucket.clone(), site.catalog_parts()).await {
+                    match SharedCompactor::open(&site, cluster.bucket.clone(), site.catalog_parts(), Some(&ring)).await {
                         Ok(compactor) => break compactor,
                         Err(_) => cluster.sleep(Duration::from_secs(5)).await,
                     }
                 };
+                let _alive = ring.announce_compactor(&self.address, &self.address);
                 loop {
                     compactor.run_once().await;
                 }

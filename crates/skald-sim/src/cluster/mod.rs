@@ -64,6 +64,7 @@ impl Cluster {
         let mut config = Config::defaults(Mode::SingleProcess, ByteSize(1 << 30));
         config.storage.data_dir = PathBuf::from(crate::DATA_DIR);
         config.storage.url = Some(STORE_URL.to_owned());
+        config.storage.object_version = None;
         config.storage.free_space_floor = FLOOR;
         config.storage.upload_max_delay = Duration::from_secs(10);
         config.ingester.generation.max_age = Duration::from_secs(15);

@@ -188,3 +188,8 @@ fn a_restored_data_directory_hides_nothing_that_was_uploaded_after_its_backup() 
     setup.push(&node, day);
     setup.check(&node);
 }
+
+#[test]
+fn processes_announce_the_newest_object_version_that_can_be_written() {
+    assert_eq!(skald_ring::OBJECT_VERSION, skald_block::FormatVersion::at_most(usize::MAX) as usize);
+}

@@ -25,7 +25,7 @@ pub use settle::{Reconciliation, settle};
 use crate::joining::CancelGuard;
 use crate::manifest::LoadError;
 use crate::tier::{Queued, Tier};
-use crate::{Catalog, DataObject, ObjectName, ObjectStore, StoreError};
+use crate::{Catalog, DataObject, ObjectName, ObjectStore, ObjectVersion, StoreError};
 use bytes::Bytes;
 use footer::{footer_of, stored_footer};
 use futures::channel::oneshot;
@@ -53,15 +53,23 @@ const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs
 /// Maximum names to try when an object's name is taken.
 const ATTEMPTS_MAX: u32 = 16;
 
+/// An upload that may have taken effect.
+struct Attempt {
+    /// The queued objects in it.
+    paths: Vec<String>,
+    /// A retry keeps it, so that it has the bytes that may be in the store.
+    version: FormatVersion,
+}
+
 /// When to upload.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct UploadSettings {
     /// Stored size at which a group is split and uploaded.
     pub target_size: u64,
     /// Longest time that an object waits for others of its group.
     pub max_delay: Duration,
     /// The format version of joined objects.
-    pub object_version: usize,
+    pub object_version: ObjectVersion,
 }
 
 /// Dependencies of an uploader.
@@ -87,7 +95,7 @@ struct Inner {
     parts: UploaderDependencies,
     pauses: Mutex<HashMap<GroupId, Pause>>,
     /// Objects whose put has started and may have reached the store, with the paths of their members.
-    tried: Mutex<BTreeMap<ObjectName, Vec<String>>>,
+    tried: Mutex<BTreeMap<ObjectName, Attempt>>,
     /// Objects too damaged to join. They are uploaded unchanged.
     alone: Mutex<HashSet<String>>,
     /// Objects that were queued when everything was asked for. They stay due if that attempt fails.
@@ -253,9 +261,9 @@ impl Inner {
         let mut tried = self.tried.lock();
         let of = |members: &[String]| members.iter().filter_map(|path| queued.get(path.as_str()).copied().cloned()).collect::<Vec<_>>();
         // If all members are gone, their rows were removed and the joined object is unwanted.
-        let gone = tried.extract_if(.., |_, members| of(members).is_empty());
+        let gone = tried.extract_if(.., |_, attempt| of(&attempt.paths).is_empty());
         gone.for_each(|(name, _)| self.parts.catalog.discard(name));
-        let batch = |(name, members): (&ObjectName, &Vec<String>)| Some(Batch { id: group_of(name)?.0, members: of(members) });
+        let batch = |(name, attempt): (&ObjectName, &Attempt)| Some(Batch { id: group_of(name)?.0, members: of(&attempt.paths) });
         tried.iter().filter_map(batch).collect()
     }
 
@@ -302,9 +310,11 @@ impl Inner {
         }
         self.discard_others(&names, name.as_ref());
         let Some(name) = name else { return Ok(()) };
-        let (bytes, digest) = self.prepare(&batch, &name).await?;
+        let earlier_version = self.tried.lock().get(&name).map(|attempt| attempt.version);
+        let version = earlier_version.unwrap_or_else(|| self.parts.settings.object_version.or_oldest());
+        let (bytes, digest) = self.prepare(&batch, &name, version).await?;
         let paths = batch.members.iter().map(|member| member.path.clone()).collect();
-        self.tried.lock().insert(name.clone(), paths);
+        self.tried.lock().insert(name.clone(), Attempt { paths, version });
         let stored = self.put(&batch, name.clone(), &bytes, digest).await?;
         self.tried.lock().remove(&name);
         let path = stored.to_string();
@@ -323,13 +333,13 @@ impl Inner {
     /// removed.
     fn discard_others(&self, members: &HashSet<&str>, name: Option<&ObjectName>) {
         let is_other =
-            |tried: &ObjectName, of: &mut Vec<String>| Some(tried) != name && of.iter().any(|path| members.contains(path.as_str()));
+            |tried: &ObjectName, of: &mut Attempt| Some(tried) != name && of.paths.iter().any(|path| members.contains(path.as_str()));
         let others = self.tried.lock().extract_if(.., is_other).collect::<Vec<_>>();
         others.into_iter().for_each(|(name, _)| self.parts.catalog.discard(name));
     }
 
     /// Returns the bytes to upload and their row digest, which is `None` for a damaged object.
-    async fn prepare(&self, batch: &Batch, name: &ObjectName) -> Result<(Bytes, Option<RowDigest>), UploadError> {
+    async fn prepare(&self, batch: &Batch, name: &ObjectName, version: FormatVersion) -> Result<(Bytes, Option<RowDigest>), UploadError> {
         let files = self.parts.tier.queue_files().clone();
         if let [member] = &batch.members[..] {
             let bytes = files.get_range(&member.path, 0..member.size).await.map_err(UploadError::Queue)?;
@@ -337,7 +347,7 @@ impl Inner {
             return Ok((bytes, digest));
         }
         let waiting = CancelGuard::default();
-        let options = WriterOptions::quick(FormatVersion::at_most(self.parts.settings.object_version));
+        let options = WriterOptions::quick(version);
         let join = waiting.join(join::sources(batch, &files), join::info(batch, name), options, KeepAll);
         let (joined, _) = run_on_pool(self.parts.seams.cpu.as_ref(), join).await.map_err(|WorkDropped| UploadError::Stopped)?;
         let joined = joined.inspect_err(|error| {

@@ -17,6 +17,7 @@ struct Setup {
     remote: Arc<FaultyStore>,
     /// Generations from this one on are still in the log.
     in_log: Arc<AtomicU64>,
+    version: Arc<Mutex<usize>>,
 }
 
 /// A process.
@@ -40,7 +41,7 @@ impl Setup {
     fn new() -> Self {
         let world = SimWorld::new(1);
         let remote = FaultyStore::new(Arc::new(MemoryStore::new()), world.clock.clone(), world.random.clone());
-        Setup { world, remote, in_log: Arc::new(AtomicU64::new(u64::MAX)) }
+        Setup { world, remote, in_log: Arc::new(AtomicU64::new(u64::MAX)), version: Arc::new(Mutex::new(4)) }
     }
 
     fn run<T>(&self, future: impl Future<Output = T>) -> T {
@@ -79,9 +80,14 @@ impl Setup {
             catalog.forget_stored();
         }
         let in_log = self.in_log.clone();
+        let version = self.version.clone();
         let uploader = Uploader::new(UploaderDependencies {
             seams,
-            settings: UploadSettings { target_size: 1 << 20, max_delay: Duration::from_secs(60), object_version: 4 },
+            settings: UploadSettings {
+                target_size: 1 << 20,
+                max_delay: Duration::from_secs(60),
+                object_version: ObjectVersion::new(move || Some(*version.lock())),
+            },
             tier: tier.clone(),
             catalog: catalog.clone(),
             disk_id: DISK,
@@ -306,6 +312,19 @@ fn a_put_of_unclear_end_is_tried_again_with_the_same_members() {
             assert_eq!(setup.rows(&setup.start()), first + 1);
         }
     }
+}
+
+#[test]
+fn a_retried_upload_has_the_stored_size_although_the_version_changed() {
+    let setup = Setup::new();
+    let life = setup.start();
+    (1..=2).for_each(|generation| setup.flush(&life, generation));
+    setup.remote.inject(Fault::LoseAnswer.on(Operation::PutIfAbsent).times(1));
+    assert_eq!(setup.upload(&life), 2);
+    *setup.version.lock() = 3;
+    assert_eq!(setup.upload(&life), 0);
+    let stored = setup.run(setup.remote.list("t/")).expect("the store is well");
+    assert_eq!(setup.live(&life)[0].size, stored[0].size);
 }
 
 #[test]

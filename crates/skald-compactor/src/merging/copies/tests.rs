@@ -4,7 +4,7 @@ use skald_config::{ByteSize, Config, Limits, Mode};
 use skald_deletes::{Deletes, NoOtherProcess};
 use skald_model::seam::Random;
 use skald_model::{Day, DiskId, Generation, GenerationPart, TenantId};
-use skald_store::{CacheSizes, Catalog, MemoryStore, ObjectName, ObjectStore, TableId};
+use skald_store::{CacheSizes, Catalog, MemoryStore, ObjectName, ObjectStore, ObjectVersion, TableId};
 use skald_testkit::{SeededRandom, SimWorld, labels, rows};
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +55,7 @@ impl Bucket {
                 limits: Arc::new(Limits::default()),
                 catalog: catalog.clone(),
                 deletes: Deletes::new(self.store.clone(), seams.clone(), Arc::new(NoOtherProcess)),
+                object_version: ObjectVersion::fixed(Some(4)),
                 disk_id: DiskId(9),
                 seams: seams.clone(),
                 metrics: Metrics::register(&mut Default::default()),
