@@ -42,9 +42,10 @@ BREAKS = [
     ),
     Break(
         "the copies of an entry are in different zones",
-        "crates/skald-ring/src/claims.rs",
-        "owner.zone != claim.zone",
-        "if BROKEN { owner.member != claim.member } else { owner.zone != claim.zone }",
+        "crates/skald-ring/src/view.rs",
+        "&self.claims.of(self).walk(part_token(tenant, 0), size)",
+        "&if BROKEN { self.claims.of(self).walk(0, usize::MAX).concat().into_iter().map(|place| vec![place]).collect() }"
+        " else { self.claims.of(self).walk(part_token(tenant, 0), size) }",
     ),
     Break(
         "an ingester syncs its log before it answers",

@@ -72,7 +72,9 @@ querier:
 ruler:
   replicas: 1
 
-compactor: {}
+# Merges and removes stored logs. Several replicas divide tenants and windows of time among them.
+compactor:
+  replicas: 1
 
 # A single etcd, unless config.ring.endpoints names another. While it is down, pushes and queries continue, but ingesters cannot join or leave.
 etcd:

@@ -14,6 +14,8 @@ use std::ops::Range;
 /// An object's footer: everything needed to find rows by stream number.
 #[derive(Debug, Clone)]
 pub struct Footer {
+    /// The format version of its object.
+    pub version: u32,
     /// An object's owner and origin, as set by its writer.
     pub info: ObjectInfo,
     pub summary: ObjectSummary,
@@ -75,7 +77,21 @@ impl Footer {
         let heap_bytes = blocks.iter().map(block_bytes).sum::<usize>() + info.replaces.iter().map(|name| name.len() + 24).sum::<usize>();
         let totals = Totals::of(&blocks);
         let heap_bytes = heap_bytes + totals.heap_bytes() + filters.as_ref().map_or(0, FilterIndex::heap_bytes);
-        Ok(Footer { info, summary, opened, deletes, stream_count, streams, digests, blocks, filters, stream_spans, totals, heap_bytes })
+        Ok(Footer {
+            version: trailer.version(),
+            info,
+            summary,
+            opened,
+            deletes,
+            stream_count,
+            streams,
+            digests,
+            blocks,
+            filters,
+            stream_spans,
+            totals,
+            heap_bytes,
+        })
     }
 
     /// Parses the stream table from the bytes of [`Footer::streams`]. Not needed if the stream numbers are already known.

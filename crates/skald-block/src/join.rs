@@ -1,19 +1,22 @@
 mod input;
 mod instant;
+mod output;
+mod selection;
 mod sieve;
 
+pub use selection::{RowKey, Selection};
 pub use sieve::{KeepAll, Sieve};
 
 use crate::block::RowWeights;
 use crate::{
-    EncodeError, EncodedObject, Footer, FormatError, MergeError, ObjectInfo, ObjectSection, ObjectWriter, RowHasher, WriterOptions,
-    merge_rows,
+    EncodeError, EncodedObject, Footer, FormatError, MergeError, ObjectInfo, ObjectSection, ObjectWriter, RowHasher, StreamTable,
+    WriterOptions, merge_rows,
 };
 use bytes::Bytes;
 use input::Input;
-use sieve::Output;
-use skald_model::{ErrorKind, Labels, Rows, Timestamp};
-use std::collections::HashSet;
+use output::Output;
+use skald_model::{ErrorKind, Labels, Rows, TimeRange, Timestamp};
+use std::collections::{BTreeMap, HashSet};
 use std::io;
 use std::ops::Range;
 
@@ -53,6 +56,26 @@ pub struct JoinInput<'a> {
     pub name: String,
     /// Its bytes.
     pub object: &'a dyn ReadAt,
+}
+
+/// Some rows of an open object, to be joined with others.
+#[derive(Clone, Copy)]
+pub struct JoinSlice<'a> {
+    pub name: &'a str,
+    /// Only [`Selection::groups`] are read.
+    pub object: &'a dyn ReadAt,
+    pub footer: &'a Footer,
+    pub streams: &'a StreamTable,
+    pub selection: Selection,
+}
+
+/// What [`join_slices`] writes.
+#[derive(Clone)]
+pub struct JoinTarget {
+    pub info: ObjectInfo,
+    pub options: WriterOptions,
+    /// Ascending. No object gets rows from both sides of one.
+    pub borders: Vec<Timestamp>,
 }
 
 /// Why objects were not joined.
@@ -128,17 +151,13 @@ pub fn join_objects(inputs: &[JoinInput<'_>], info: ObjectInfo, options: WriterO
     join(inputs, info, options, &mut KeepAll, INSTANT_ROWS)
 }
 
-/// Like [`join_objects`], but omits the rows that `sieve` rejects.
+/// Like [`join_objects`], for the selected rows that `sieve` keeps. Returns the objects in time order, and none if no row remains. They
+/// replace only what `target` says.
 ///
 /// # Errors
-/// Same as [`join_objects`], or if no row remains.
-pub fn join_sieved(
-    inputs: &[JoinInput<'_>],
-    info: ObjectInfo,
-    options: WriterOptions,
-    sieve: &mut dyn Sieve,
-) -> Result<EncodedObject, JoinError> {
-    join(inputs, info, options, sieve, INSTANT_ROWS)
+/// If an input is unreadable, corrupt or from another table.
+pub fn join_slices(slices: &[JoinSlice<'_>], target: &JoinTarget, sieve: &mut dyn Sieve) -> Result<Vec<EncodedObject>, JoinError> {
+    join_selected(slices, target, sieve, INSTANT_ROWS)
 }
 
 fn join(
@@ -148,11 +167,28 @@ fn join(
     sieve: &mut dyn Sieve,
     instant_rows: u64,
 ) -> Result<EncodedObject, JoinError> {
-    let mut opened = inputs.iter().map(Input::open).collect::<Result<Vec<_>, _>>()?;
-    if let Some((input, what)) = opened.iter().find_map(|input| Some((input, foreign(&info, &input.footer().info)?))) {
-        return Err(JoinError::Foreign { name: input.name().to_owned(), what });
+    let opened = inputs.iter().map(JoinInput::open).collect::<Result<Vec<_>, _>>()?;
+    let mut slices = Vec::with_capacity(inputs.len());
+    for (input, (footer, streams)) in inputs.iter().zip(&opened) {
+        let selection = Selection::new(streams, TimeRange::ALL, None, None);
+        slices.push(JoinSlice { name: &input.name, object: input.object, footer, streams, selection });
     }
-    let replaces = replaced(&info, &opened);
+    let info = info.replacing(slices.iter().map(|slice| (slice.name, slice.footer)));
+    let mut objects = join_selected(&slices, &JoinTarget { info, options, borders: Vec::new() }, sieve, instant_rows)?;
+    objects.pop().ok_or(JoinError::Write(EncodeError::Empty))
+}
+
+fn join_selected(
+    slices: &[JoinSlice<'_>],
+    target: &JoinTarget,
+    sieve: &mut dyn Sieve,
+    instant_rows: u64,
+) -> Result<Vec<EncodedObject>, JoinError> {
+    let JoinTarget { info, options, borders } = target;
+    if let Some((slice, what)) = slices.iter().find_map(|slice| Some((slice, foreign(info, &slice.footer.info)?))) {
+        return Err(JoinError::Foreign { name: slice.name.to_owned(), what });
+    }
+    let mut opened: Vec<Input<'_>> = slices.iter().map(Input::new).collect();
     let opened_at: Option<Vec<Timestamp>> = opened.iter().map(|input| input.footer().opened).collect();
     opened.sort_by_key(|input| {
         let Footer { info, opened, .. } = input.footer();
@@ -160,16 +196,17 @@ fn join(
         (opened.filter(|_| opened_at.is_some()), info.generation, info.part, info.disk)
     });
     let hasher = RowHasher::new(&info.tenant);
-    let writer = ObjectWriter::new(ObjectInfo { replaces, ..info }, options).map_err(JoinError::Write)?;
-    let writer = writer.opened_at(opened_at.and_then(|all| all.into_iter().min()));
+    let opened_at = opened_at.and_then(|all| all.into_iter().min());
     // Rows deleted from only one input may still be in the others.
     let of_inputs = || opened.iter().map(|input| input.footer().deletes).min().unwrap_or_default();
-    let writer = writer.without_deleted(sieve.deletes().unwrap_or_else(of_inputs));
-    let mut joining = JoinState { inputs: opened, output: Output { writer, sieve }, hasher, instant_rows };
+    let deletes = sieve.deletes().unwrap_or_else(of_inputs);
+    let new_writer = || ObjectWriter::new(info.clone(), options.clone()).map(|writer| writer.opened_at(opened_at).without_deleted(deletes));
+    let output = Output { new_writer: &new_writer, sieve, borders, writers: BTreeMap::new() };
+    let mut joining = JoinState { inputs: opened, output, hasher, instant_rows };
     while let Some(labels) = joining.inputs.iter().filter_map(Input::labels).min().cloned() {
         joining.join_stream(&labels)?;
     }
-    joining.output.writer.finish().map_err(JoinError::Write)
+    joining.output.finish().map_err(JoinError::Write)
 }
 
 /// The first property in which `found` differs from `want`.
@@ -178,13 +215,18 @@ fn foreign(want: &ObjectInfo, found: &ObjectInfo) -> Option<&'static str> {
     differs.into_iter().find(|(differs, _)| *differs).map(|(_, what)| what)
 }
 
-/// Names that the output replaces, each once.
-fn replaced(info: &ObjectInfo, inputs: &[Input<'_>]) -> Vec<String> {
-    let of_inputs =
-        inputs.iter().flat_map(|input| std::iter::once(input.name()).chain(input.footer().info.replaces.iter().map(String::as_str)));
-    let mut seen = HashSet::new();
-    let all = info.replaces.iter().map(String::as_str).chain(of_inputs);
-    all.filter(|name| seen.insert(*name)).map(str::to_owned).collect()
+impl ObjectInfo {
+    /// Adds these objects, and all that they replaced, to what it replaces.
+    #[must_use]
+    pub fn replacing<'a>(mut self, objects: impl Iterator<Item = (&'a str, &'a Footer)>) -> Self {
+        for (name, footer) in objects {
+            self.replaces.push(name.to_owned());
+            self.replaces.extend_from_slice(&footer.info.replaces);
+        }
+        let mut seen = HashSet::new();
+        self.replaces.retain(|name| seen.insert(name.clone()));
+        self
+    }
 }
 
 struct JoinState<'a> {
@@ -204,6 +246,9 @@ impl JoinState<'_> {
         while let Some((at, first)) = having.iter().filter_map(|i| Some((self.inputs[*i].next_time()?, *i))).min() {
             let rest = having.iter().filter(|i| **i != first).filter_map(|i| self.inputs[*i].next_time()).min();
             self.inputs[first].load()?;
+            if self.inputs[first].next_time() != Some(at) {
+                continue;
+            }
             let stretch = self.inputs[first].rows_before(rest);
             let is_alone = rest.is_none() || stretch.end == self.inputs[first].rows().end;
             if stretch.len() >= STRETCH_MIN || !stretch.is_empty() && is_alone {

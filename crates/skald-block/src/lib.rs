@@ -6,7 +6,7 @@
 //!
 //! Writing: [`merge_rows`] sorts the chunks of a stream, [`ObjectWriter`] takes streams in label order and gives an [`EncodedObject`].
 //!
-//! Joining: [`join_objects`] merges several objects into one, in bounded memory.
+//! Joining: [`join_objects`] merges several objects into one, in bounded memory. [`join_slices`] does a share of such a merge.
 //!
 //! Reading, with the caller fetching only the parts it needs:
 //! 1. The last [`Trailer::LEN`] bytes → [`Trailer::parse`] → [`Trailer::footer_range`] → [`Footer::parse`].
@@ -56,7 +56,7 @@ pub use extent::{Codec, Extent};
 pub use filter::{BlockSet, FilterIndex, FilterPage, FilterQuery};
 pub use footer::{Footer, RunRef};
 pub use info::{ObjectInfo, ObjectSummary};
-pub use join::{JoinError, JoinInput, KeepAll, ReadAt, Sieve, join_objects, join_sieved};
+pub use join::{JoinError, JoinInput, JoinSlice, JoinTarget, KeepAll, ReadAt, RowKey, Selection, Sieve, join_objects, join_slices};
 pub use merge::{MergeError, Merged, merge_rows, slice_rows};
 pub use rewrite::{parts_of, rewrite_part};
 pub use streams::StreamTable;

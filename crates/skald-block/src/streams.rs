@@ -237,17 +237,22 @@ impl StreamTable {
 
     /// Number of the stream with exactly these labels.
     pub fn find(&self, labels: &Labels) -> Option<u32> {
+        self.search(labels).ok()
+    }
+
+    /// Like [`StreamTable::find`]. The error is the number of streams that sort before these labels.
+    pub(crate) fn search(&self, labels: &Labels) -> Result<u32, u32> {
         let compare = |stream: u32| self.pairs(stream).cmp(labels.iter());
         let (mut low, mut high) = (0, self.len() as u32);
         while low < high {
             let middle = low + (high - low) / 2;
             match compare(middle) {
                 Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Some(middle),
+                Ordering::Equal => return Ok(middle),
                 Ordering::Greater => high = middle,
             }
         }
-        None
+        Err(low)
     }
 
     /// Label names, ascending.

@@ -2,14 +2,15 @@
 
 use crate::Compactor;
 use crate::build::is_lasting;
-use crate::merging::{Failure, MERGES_MAX};
+use crate::merging::{Failure, MERGES_MAX, MergeRun};
 use crate::removals::{Effect, Removals};
+use crate::retention::Rule;
 use crate::retention::periods::Periods;
 use skald_deletes::{Deletion, InForce, LATE, Progress};
 use skald_model::{Day, TenantId, TimeRange, Timestamp};
 use skald_runtime::chain;
 use skald_store::hash_chain::{ObjectRecord, Reason, Step};
-use skald_store::{DataObject, Merge, TableId};
+use skald_store::{Merge, Slice, TableId};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use tracing::{error, info, warn};
@@ -46,6 +47,7 @@ impl Compactor {
     pub(crate) async fn clean_objects(&self, now: Timestamp) {
         let mut tenants: BTreeSet<TenantId> = self.catalog.tenants().into_iter().collect();
         tenants.extend(self.deletes.known().book.requests.iter().map(|request| request.tenant.clone()));
+        tenants.retain(|tenant| self.maintains(tenant));
         let mut seen = HashSet::new();
         for tenant in &tenants {
             self.clean_tenant(tenant, now, &mut seen).await;
@@ -106,14 +108,14 @@ impl Compactor {
                 return Ok(false);
             }
             let (mut merges, mut expired, mut written, mut is_clean) = (Vec::new(), Vec::new(), 0, true);
-            for object in &table.objects {
-                let known = (object.path.clone(), mark);
+            for slice in self.catalog.unmerged(&table) {
+                let known = (slice.object.path.clone(), mark);
                 let is_known = seen.contains(&known) || self.clean.lock().contains(&known);
-                match if is_known { Outcome::Clean } else { self.clean_object(object, removals).await? } {
+                match if is_known { Outcome::Clean } else { self.clean_object(&slice, removals).await? } {
                     Outcome::Clean => drop(seen.insert(known)),
                     Outcome::Skipped => is_clean = false,
                     Outcome::Replaced(merge, entries) => {
-                        written += usize::from(merge.merged.is_some());
+                        written += merge.merged.len();
                         seen.extend(merge.merged.iter().map(|rest| (rest.path.clone(), mark)));
                         expired.extend(entries);
                         merges.push(merge);
@@ -134,32 +136,44 @@ impl Compactor {
         }
     }
 
-    async fn clean_object(&self, object: &Arc<DataObject>, removals: &Removals) -> Result<Outcome, Failure> {
+    async fn clean_object(&self, slice: &Slice, removals: &Removals) -> Result<Outcome, Failure> {
+        let object = &slice.object;
         if !self.catalog.is_stored(object) || self.is_left_alone(object) {
             return Ok(Outcome::Skipped);
         }
-        let (sources, is_undoable) = (vec![object.clone()], !self.undo_window().is_zero());
+        let (sources, is_undoable) = (vec![slice.clone()], !self.undo_window().is_zero());
         let rule = match removals.effect_on(&self.catalog, object, self.seams.cpu.as_ref()).await {
             Ok(Effect::Nothing) => return Ok(Outcome::Clean),
             Ok(Effect::AllExpired(rule)) => {
                 let step = Step::new(Reason::Retention, vec![ObjectRecord::named(&object.path)], Vec::new());
                 let expired = object.rows().map(|rows| (rule.reason(), rows.count));
-                return Ok(Outcome::Replaced(Merge { sources, merged: None, step, is_undoable }, expired));
+                return Ok(Outcome::Replaced(Merge { sources, merged: Vec::new(), step, is_undoable }, expired));
             }
             Ok(Effect::SomeExpired(rule, _)) => Some(rule),
             Ok(Effect::MaybeDeleted) => None,
             // The full read below reports the damage and sets the object aside.
             Err(error) if is_lasting(&error) => None,
-            Err(error) => return Err(Failure::Merge(error.into())),
+            Err(error) => return Err(error.into()),
         };
-        let Some(rest) = self.join(&sources, removals.cleaner()).await? else { return Ok(Outcome::Skipped) };
-        Ok(match rest.sieve.expired {
-            0 if rest.sieve.deleted.is_empty() => Outcome::Clean,
-            0 => Outcome::Replaced(self.put(sources, rest, Reason::Delete).await?, None),
-            expired => {
-                let merge = Merge { is_undoable, ..self.put(sources, rest, Reason::Retention).await? };
-                Outcome::Replaced(merge, rule.map(|rule| (rule.reason(), expired)))
-            }
-        })
+        match self.rewrite(slice, removals, rule).await {
+            Err(error) => self.set_aside(error).await.map(|()| Outcome::Skipped),
+            outcome => outcome,
+        }
+    }
+
+    async fn rewrite(&self, slice: &Slice, removals: &Removals, rule: Option<Rule>) -> Result<Outcome, Failure> {
+        let run = MergeRun::new(self, self.open_sources(std::slice::from_ref(slice)).await?, &[], removals);
+        let rest = run.join_next().await?.expect("the merge has one share");
+        let expired = rest.cleaner.expired;
+        // The entries may be among the object's rows that were merged already, which were not read.
+        if expired == 0 && rest.cleaner.deleted.is_empty() && slice.is_whole() {
+            return Ok(Outcome::Clean);
+        }
+        run.store(rest).await?;
+        if expired == 0 {
+            return Ok(Outcome::Replaced(run.finish(Reason::Delete).await?, None));
+        }
+        let merge = Merge { is_undoable: !self.undo_window().is_zero(), ..run.finish(Reason::Retention).await? };
+        Ok(Outcome::Replaced(merge, rule.map(|rule| (rule.reason(), expired))))
     }
 }

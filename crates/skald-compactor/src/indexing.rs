@@ -20,7 +20,7 @@ impl Compactor {
     /// Builds and publishes the indexes that are due, one table after the other. One that fails is tried again at the next run.
     pub async fn build_indexes(&self) {
         for (table, uncovered) in self.catalog.uncovered() {
-            if !self.is_due(&table, &uncovered) {
+            if !self.maintains(&table.tenant) || !self.is_due(&table, &uncovered) {
                 continue;
             }
             if let Err(error) = self.index_table(&table).await {
@@ -65,7 +65,7 @@ impl Compactor {
             let mut tidied = self.tidied.lock();
             tidied.retain(|_, at| now.saturating_sub(*at) < TIDY_EVERY.min(delay));
             let mut untidy = self.catalog.untidy_tables();
-            untidy.retain(|table| !tidied.contains_key(table));
+            untidy.retain(|table| self.maintains(&table.tenant) && !tidied.contains_key(table));
             tidied.extend(untidy.iter().map(|table| (table.clone(), now)));
             untidy
         };

@@ -8,7 +8,7 @@
 //!
 //! Every stored object is hashed into its tenant's hash chain, and so is every step that replaces or removes one.
 //!
-//! Flushes and uploads leave many small objects. They are merged into large ones, deduplicated and grouped by stream.
+//! Flushes and uploads leave many small objects. They are merged into large ones by windows of time, deduplicated and grouped by stream.
 //!
 //! A table's index is built from the previous index and the footers of newer objects. It is stored under a new name and published with a
 //! manifest. Old files are deleted once no reader can need them.
@@ -35,12 +35,20 @@ use clock::RetentionClock;
 use parking_lot::Mutex;
 use skald_config::{Config, TenantLimits};
 use skald_deletes::Deletes;
-use skald_model::DiskId;
 use skald_model::seam::Seams;
+use skald_model::{DiskId, TenantId};
 use skald_store::{Catalog, ObjectVersion, Publisher, TableId};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// The memory for each merging core, in merged objects. A core holds about half of that: the copies of one, and the result.
+const MEMORY_PER_CORE: u64 = 16;
+
+/// Whether this compactor does a tenant's task with this number. Windows of time have consecutive numbers. Any answer is safe: compactors
+/// that disagree only repeat or put off work.
+pub type IsMine = Arc<dyn Fn(&TenantId, u64) -> bool + Send + Sync>;
 
 /// Removes old days, builds indexes, tidies up. Cheap to clone.
 #[derive(Clone)]
@@ -66,6 +74,12 @@ pub struct Compactor {
     has_copies: bool,
     /// When the current merge backlog began.
     behind_since: Arc<Mutex<Option<Duration>>>,
+    /// When each tenant last had a turn to merge.
+    last_turns: Arc<Mutex<HashMap<TenantId, Duration>>>,
+    /// How many shares of merges are joined at a time.
+    cores: usize,
+    free_cores: Arc<Semaphore>,
+    is_mine: IsMine,
 }
 
 /// Dependencies of a compactor.
@@ -88,6 +102,9 @@ impl Compactor {
         let CompactorDependencies { config, limits, catalog, deletes, object_version, disk_id, seams, metrics } = parts;
         let publisher = Publisher { disk: disk_id, random: seams.random.clone() };
         let clock = Arc::new(RetentionClock::new(&config.storage.data_dir, catalog.tenants().is_empty(), &seams));
+        let affordable = config.memory_limit.0 / (MEMORY_PER_CORE * config.merged_size()).max(1);
+        // A server needs its other cores and its memory for pushes and queries.
+        let cores = if catalog.is_shared() { seams.cpu.threads().min(affordable as usize).max(1) } else { 1 };
         Compactor {
             catalog,
             limits,
@@ -104,6 +121,10 @@ impl Compactor {
             left_alone: Arc::default(),
             has_copies: false,
             behind_since: Arc::default(),
+            last_turns: Arc::default(),
+            cores,
+            free_cores: Arc::new(Semaphore::new(cores)),
+            is_mine: Arc::new(|_, _| true),
         }
     }
 
@@ -123,6 +144,16 @@ impl Compactor {
     /// Sets whether several ingesters flush copies of the same entries.
     pub fn expect_copies(&mut self, has_copies: bool) {
         self.has_copies = has_copies;
+    }
+
+    /// Leaves the other tasks to other compactors.
+    pub fn share_work(&mut self, is_mine: IsMine) {
+        self.is_mine = is_mine;
+    }
+
+    /// Whether this compactor indexes, seals, cleans and tidies the tenant's tables.
+    fn maintains(&self, tenant: &TenantId) -> bool {
+        (self.is_mine)(tenant, 0)
     }
 
     /// Merges and indexes what is due, and waits until the interval is over.

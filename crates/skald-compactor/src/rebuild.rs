@@ -120,7 +120,7 @@ impl Inspector {
     }
 
     /// Rebuilds a table's index and manifest from its data objects. An object is live unless a readable object lists it as replaced or the
-    /// hash chain records its deletion. Damaged objects stay live but are not indexed.
+    /// hash chain records its merge or deletion. Damaged objects stay live but are not indexed.
     ///
     /// # Errors
     /// When the store fails. Anything already published stays valid, and retrying is safe.
@@ -148,6 +148,7 @@ impl Inspector {
         let mut content = Content {
             objects: named.collect(),
             absorbed: found.replaced.iter().filter(is_incoming).map(path).collect(),
+            rows: found.live.iter().filter_map(|object| Some((object.path.clone(), object.rows()?))).collect(),
             changes: found.changes,
             ..Content::default()
         };

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashSet};
 /// Exceptions to the rule that an object is live unless a footer says that it was replaced.
 #[derive(Default)]
 pub(crate) struct Exceptions {
-    /// Not live, even if no footer says so: deleting a whole object leaves no successor.
+    /// Not live, even if no footer says so: deleting a whole object leaves no successor, and the several results of a window name no sources.
     pub(crate) dead: HashSet<String>,
     /// Live, even if a footer says otherwise, because retention is being undone.
     pub(crate) restored: HashSet<String>,
@@ -22,11 +22,15 @@ impl Exceptions {
         let is_readable = |object: &ObjectRecord| readable.contains(object.name.as_str());
         let name = |object: &ObjectRecord| object.name.clone();
         let mut exceptions = Exceptions::default();
+        // Sources take the place of a damaged or lost result. Those that reach into the next window leave only with a later step.
+        let mut lacks_result = false;
         for (_, Step { reason, removed, added, .. }) in history.steps() {
             let still_removed = || removed.iter().filter(|object| is(object, false, *reason));
+            lacks_result |= *reason != Reason::Seal && added.iter().any(|result| is_live(result) && !is_readable(result));
             match reason {
-                // While the result is live, its footer decides. If that is damaged, the sources take its place.
-                Reason::Merge | Reason::Delete if !added.iter().any(is_live) => exceptions.dead.extend(still_removed().map(name)),
+                Reason::Merge | Reason::Delete if !lacks_result || !added.iter().any(is_live) => {
+                    exceptions.dead.extend(still_removed().map(name))
+                }
                 Reason::Retention if undo && !added.is_empty() && still_removed().any(is_readable) => {
                     exceptions.restored.extend(still_removed().map(name));
                     exceptions.dead.extend(added.iter().map(name));

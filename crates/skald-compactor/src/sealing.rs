@@ -1,10 +1,12 @@
 //! Keeping the hash chains up to date.
 
 use crate::Compactor;
+use futures::future::try_join_all;
+use skald_block::FormatError;
 use skald_model::ErrorKind;
 use skald_runtime::chain;
-use skald_store::hash_chain::{self, ChainError, Change, History, ObjectRecord, Reason, Step, hash_if_sound, hash_object};
-use skald_store::{Merge, TableId};
+use skald_store::hash_chain::{ChainError, Change, Hash, History, ObjectRecord, Reason, Snapshot, Step, hash_if_sound, hash_object};
+use skald_store::{DataObject, Merge, Slice, TableId};
 use std::collections::HashSet;
 use std::time::Duration;
 use tracing::{error, warn};
@@ -16,7 +18,7 @@ impl Compactor {
         let is_late = || self.seams.clock.monotonic().saturating_sub(started) >= time;
         self.sealed.lock().retain(|id, revision| self.catalog.revision(id) == Some(*revision));
         let mut tables = self.catalog.all_tables();
-        tables.retain(|id| !self.sealed.lock().contains_key(id));
+        tables.retain(|id| self.maintains(&id.tenant) && !self.sealed.lock().contains_key(id));
         tables.sort_by_key(|id| std::cmp::Reverse(id.day));
         for id in tables {
             let Some(revision) = self.catalog.revision(&id).filter(|_| !is_late()) else { continue };
@@ -32,32 +34,49 @@ impl Compactor {
         let Some(table) = self.catalog.table(id).await.filter(|table| table.problem.is_none()) else { return Ok(false) };
         let (history, store) = (self.catalog.record(id).await?, self.catalog.store().as_ref());
         let live: HashSet<&String> = table.objects.iter().map(|object| &object.path).collect();
-        for object in history.expected().filter(|name| !live.contains(name)) {
-            error!(object, "a sealed data object is lost or hidden, and answers lack its entries; skald verify says more");
+        // Another compactor may have published since the table was listed, so only a snapshot shows a loss.
+        if history.expected().any(|name| !live.contains(name)) {
+            for object in Snapshot::read(store, id).await?.missing() {
+                error!(object, "a sealed data object is lost or hidden, and answers lack its entries; skald verify says more");
+            }
         }
         let (mut sealed, mut is_sound) = (Vec::new(), true);
-        for object in &table.objects {
-            if !self.catalog.is_stored(object) || history.hash_of(&object.path).is_some() || is_late() {
-                continue;
+        let merged_soon = self.about_to_be_merged(&table);
+        let mut unsealed = table.objects.clone();
+        unsealed.retain(|object| self.catalog.is_stored(object) && history.hash_of(&object.path).is_none());
+        unsealed.retain(|object| !merged_soon.contains(&object.id()));
+        let mut hashes = Vec::new();
+        for batch in unsealed.chunks(self.cores) {
+            if is_late() {
+                break;
             }
-            match hash_if_sound(store, &object.path, object.size, self.seams.cpu.as_ref()).await {
-                Ok(Ok(hash)) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
-                Ok(Err(damage)) => {
+            hashes.extend(try_join_all(batch.iter().map(|object| self.first_hash(object))).await?);
+        }
+        for (object, hash) in unsealed.iter().zip(hashes) {
+            match hash {
+                Some(Ok(hash)) => sealed.push(ObjectRecord::hashed(&object.path, hash)),
+                Some(Err(damage)) => {
                     is_sound = false;
                     self.metrics.chain_failures.inc();
                     error!(object = object.path, error = chain(&damage), "a data object is damaged and is not sealed");
                 }
-                // Missing or truncated. Queries and `skald verify` report that.
-                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {}
-                Err(error) => return Err(error),
+                None => {}
             }
         }
         if !sealed.is_empty() {
             let (objects, step) = (sealed.len() as u64, Step::new(Reason::Seal, Vec::new(), sealed));
-            hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
+            self.catalog.append_to_chain(id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
             self.metrics.sealed_objects.inc_by(objects);
         }
-        Ok(is_sound && !is_late())
+        Ok(is_sound && merged_soon.is_empty() && !is_late())
+    }
+
+    /// `None` for a missing or truncated object. Queries and `skald verify` report that.
+    async fn first_hash(&self, object: &DataObject) -> Result<Option<Result<Hash, FormatError>>, ChainError> {
+        match hash_if_sound(self.catalog.store().as_ref(), &object.path, object.size, self.seams.cpu.as_ref()).await {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => Ok(None),
+            hashed => hashed.map(Some),
+        }
     }
 
     /// Appends the manifest's changes to the table's chain. A failure does not block other work, since later manifests carry the changes
@@ -79,12 +98,12 @@ impl Compactor {
             Err(error) if error.kind() == ErrorKind::Corrupt => return Ok(()),
             history => history?,
         };
-        let (store, table) = (self.catalog.store().as_ref(), self.catalog.known_table(id));
+        let table = self.catalog.known_table(id);
         let live: HashSet<&String> = table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect();
         let written_off: Vec<String> = history.expected().filter(|name| !live.contains(name)).cloned().collect();
         if !written_off.is_empty() {
             let step = Step { written_off, ..Step::new(Reason::Retention, Vec::new(), Vec::new()) };
-            hash_chain::append(store, id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
+            self.catalog.append_to_chain(id, &[Change::new(vec![step], self.seams.clock.now(), self.seams.random.as_ref())]).await?;
         }
         Ok(())
     }
@@ -94,7 +113,7 @@ impl Compactor {
     pub(crate) async fn check_sources(&self, id: &TableId, merges: &[Merge]) -> Result<(), ChainError> {
         let history = self.record(id).await.unwrap_or_default();
         for Merge { sources, step, .. } in merges {
-            for (source, read) in sources.iter().zip(&step.removed) {
+            for (Slice { object: source, .. }, read) in sources.iter().zip(&step.removed) {
                 let Some(recorded) = history.hash_of(&source.path).filter(|recorded| read.sha256.is_some_and(|read| read != *recorded))
                 else {
                     continue;

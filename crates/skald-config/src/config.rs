@@ -417,7 +417,7 @@ impl Config {
     }
 
     /// Size at which a data object is no longer merged. Merging holds twice that in memory, four times with a remote store, and up to eight
-    /// times in a cluster.
+    /// times for each core in a cluster.
     pub fn merged_size(&self) -> u64 {
         (self.memory_limit.0 / 32).min(64 << 20)
     }

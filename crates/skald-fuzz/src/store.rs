@@ -112,6 +112,7 @@ fn manifest() -> Manifest {
         absorbed: vec![name("incoming/00000000000000000000000000000007-0000000004-0-default")],
         removed: Vec::new(),
         changes: vec![change()],
+        merged: [(name(flushed), vec![skald_model::TimeRange::new(Timestamp(0), Timestamp(3))])].into(),
         rows: [(name(flushed), RowSummary { count: 1, min_time: Timestamp(2), max_time: Timestamp(3) })].into(),
     };
     Manifest { number: 8, previous: 7, writer: Writer { disk: DiskId(7), put: 0xabc }, content }

@@ -2,12 +2,18 @@
 
 use crate::{Failure, Site, cluster, storage};
 use skald_compactor::Compactor;
-use skald_ring::{Records, Ring};
+use skald_model::seam::Clock;
+use skald_ring::{Announcement, Records, Ring};
 use skald_runtime::{Routes, Runtime, chain};
 use skald_store::owner::is_of_cluster;
 use skald_store::{CacheSizes, Catalog, DataDir, ObjectStore, StoreError};
 use std::sync::Arc;
+use std::time::Duration;
 use tracing::warn;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Time for compactors that start together to see each other before they divide the work.
+const MEET_WITHIN: Duration = Duration::from_secs(1);
 
 /// Merges, indexes and cleans up a bucket for the life of the process. With `records`, only while the bucket is that of their ring.
 ///
@@ -39,9 +45,8 @@ pub async fn compact(runtime: Runtime, records: Option<Arc<dyn Records>>) -> Res
     let open = || SharedCompactor::open(&site, store.clone(), parts.clone(), ring.as_ref());
     let mut compactor = storage::retry_unavailable(&runtime, &|why| part.not_ready(why), "list", open, StoreError::kind).await?;
     if let Some(ring) = &ring {
-        // Compactors on one host need no names of their own.
         let address = cluster::instance_address(&runtime, serving.http)?;
-        runtime.on_stop("place among the compactors", ring.announce_compactor(&address, &address).end());
+        runtime.on_stop("place among the compactors", compactor.join(ring, &address, site.seams.clock.as_ref()).await.end());
     }
     part.ready();
     let task = async move {
@@ -80,6 +85,21 @@ impl SharedCompactor {
         let mut compactor = site.compactor(&objects);
         compactor.expect_copies(has_copies);
         Ok(SharedCompactor { compactor, catalog })
+    }
+
+    /// Shares the work with the ring's other compactors: a tenant's tasks go to them in turn. One that etcd does not list does all.
+    pub async fn join(&mut self, ring: &Ring, address: &str, clock: &dyn Clock) -> Announcement {
+        // The address is also the name, so that compactors on one host need no names of their own.
+        let announcement = ring.announce_compactor(address, address);
+        let ring = ring.clone();
+        let address = address.to_owned();
+        self.compactor.share_work(Arc::new(move |tenant, number| {
+            let all = ring.compactor_addresses();
+            let turn = xxh3_64(tenant.as_str().as_bytes()).wrapping_add(number);
+            all.iter().position(|other| *other == address).is_none_or(|place| turn % all.len() as u64 == place as u64)
+        }));
+        clock.sleep(MEET_WITHIN).await;
+        announcement
     }
 
     /// Merges and indexes what is due, waits until the interval is over, and applies retention.

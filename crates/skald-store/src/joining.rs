@@ -1,75 +1,52 @@
 //! Stored objects as inputs to a join, which runs on a blocking thread.
 
-use crate::{LocalStore, StoreError};
+use crate::LocalStore;
 use bytes::Bytes;
-use skald_block::{EncodedObject, JoinError, JoinInput, ObjectInfo, ReadAt, Sieve, WriterOptions, join_sieved};
+use skald_block::ReadAt;
 use std::io;
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
-/// An object to be joined with others.
-pub(crate) struct Source {
-    pub(crate) name: String,
-    pub(crate) size: u64,
-    pub(crate) place: SourceLocation,
-}
-
-/// Where the bytes of a source are.
-pub(crate) enum SourceLocation {
+/// Where the bytes of a join's source are.
+#[derive(Clone)]
+pub enum SourceBytes {
     Disk(Arc<LocalStore>),
-    Memory(Bytes),
+    /// The pieces that will be read, each with its offset.
+    Memory(Vec<(u64, Bytes)>),
 }
 
-/// Cancels a join when dropped.
+/// Cancels a join when dropped: its readers fail from then on.
 #[derive(Default)]
-pub(crate) struct CancelGuard(Arc<AtomicBool>);
-
-impl Drop for CancelGuard {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
+pub struct CancelGuard(Arc<()>);
 
 impl CancelGuard {
-    /// Returns a closure that runs the join and hands back the sieve. Dropping `self` cancels it. Takes about one CPU second per 100 MB of
-    /// lines.
-    pub(crate) fn join<S: Sieve>(
-        &self,
-        sources: Vec<Source>,
-        info: ObjectInfo,
-        options: WriterOptions,
-        mut sieve: S,
-    ) -> impl FnOnce() -> (Result<EncodedObject, JoinError>, S) + use<S> {
-        let is_over = self.0.clone();
-        move || {
-            let readers: Vec<Reader<'_>> = sources.iter().map(|source| Reader { source, is_over: &is_over }).collect();
-            let inputs: Vec<JoinInput<'_>> =
-                readers.iter().map(|reader| JoinInput { name: reader.source.name.clone(), object: reader }).collect();
-            (join_sieved(&inputs, info, options, &mut sieve), sieve)
-        }
+    pub fn reader(&self, name: &str, size: u64, bytes: SourceBytes) -> SourceReader {
+        SourceReader { name: name.to_owned(), size, bytes, guard: Arc::downgrade(&self.0) }
     }
 }
 
-struct Reader<'a> {
-    source: &'a Source,
-    is_over: &'a AtomicBool,
+pub struct SourceReader {
+    pub name: String,
+    size: u64,
+    bytes: SourceBytes,
+    guard: Weak<()>,
 }
 
-impl ReadAt for Reader<'_> {
+impl ReadAt for SourceReader {
     fn read_at(&self, range: Range<u64>) -> io::Result<Bytes> {
-        if self.is_over.load(Ordering::Relaxed) {
+        if self.guard.strong_count() == 0 {
             return Err(io::Error::other("nobody waits for the join"));
         }
-        match &self.source.place {
-            SourceLocation::Disk(files) => {
-                files.get_range_blocking(&self.source.name, range).map_err(|error: StoreError| io::Error::other(error))
+        match &self.bytes {
+            SourceBytes::Disk(files) => files.get_range_blocking(&self.name, range).map_err(io::Error::other),
+            SourceBytes::Memory(pieces) => {
+                let (offset, piece) = pieces.iter().rfind(|(offset, _)| *offset <= range.start).ok_or(io::ErrorKind::UnexpectedEof)?;
+                piece.read_at(range.start - offset..range.end - offset)
             }
-            SourceLocation::Memory(bytes) => bytes.read_at(range),
         }
     }
 
     fn size(&self) -> u64 {
-        self.source.size
+        self.size
     }
 }

@@ -31,12 +31,13 @@ pub mod tier;
 pub mod upload;
 
 pub use catalog::{
-    CacheSizes, Catalog, DataObject, Merge, MergeError, Merged, Metrics, OpenObject, PublishError, Publisher, ReadError, ReadQueued,
-    ReportedObjects, Table, TableError, TidyError, Uncovered,
+    CacheSizes, Catalog, DataObject, Merge, Metrics, OpenObject, PublishError, Publisher, ReadError, ReadQueued, ReportedObjects, Slice,
+    Table, TableError, TidyError, Uncovered,
 };
 pub use data_dir::{DataDir, DataDirError, clock_file, replace_file};
 pub use faulty::{Fault, FaultRule, FaultyStore, Traffic};
 pub use gated::GatedStore;
+pub use joining::{CancelGuard, SourceBytes, SourceReader};
 pub use local::LocalStore;
 pub use memory::MemoryStore;
 pub use numbered::{Numbered, NumberedError};

@@ -135,7 +135,7 @@ impl ObjectStore for LocalStore {
 
 impl dyn ObjectStore {
     /// The store itself if it is a [`LocalStore`], whose reads wait only for the disk.
-    pub(crate) fn as_files(self: &Arc<Self>) -> Option<Arc<LocalStore>> {
+    pub fn as_files(self: &Arc<Self>) -> Option<Arc<LocalStore>> {
         (self.clone() as Arc<dyn Any + Send + Sync>).downcast().ok()
     }
 }

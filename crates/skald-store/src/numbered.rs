@@ -110,7 +110,7 @@ impl<'a> Numbered<'a> {
     }
 
     /// Numbers and sizes of the stored versions.
-    async fn list(&self) -> Result<BTreeMap<u64, u64>, NumberedError> {
+    pub(crate) async fn list(&self) -> Result<BTreeMap<u64, u64>, NumberedError> {
         let listed = self.store.list(self.folder).await.map_err(|source| self.failed("list", source))?;
         let number = |name: &str| name.strip_prefix(self.folder)?.parse::<u64>().ok();
         Ok(listed.into_iter().filter_map(|meta| Some((number(&meta.name)?, meta.size))).collect())

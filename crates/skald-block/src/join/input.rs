@@ -1,4 +1,4 @@
-use super::{JoinError, JoinInput, ReadAt};
+use super::{JoinError, JoinInput, JoinSlice, ReadAt, Selection};
 use crate::block::RowWeights;
 use crate::{BlockEntry, Decoder, Footer, FormatError, ObjectSection, StreamTable, Trailer};
 use bytes::Bytes;
@@ -7,10 +7,11 @@ use std::ops::Range;
 
 /// An object read sequentially, stream by stream, one block at a time.
 pub(super) struct Input<'a> {
-    name: String,
+    name: &'a str,
     object: &'a dyn ReadAt,
-    footer: Footer,
-    streams: StreamTable,
+    footer: &'a Footer,
+    streams: &'a StreamTable,
+    selection: Selection,
     decoder: Decoder,
     /// Number and labels of the stream that comes next.
     stream: u32,
@@ -37,39 +38,46 @@ pub(super) struct Position {
     rows: Range<usize>,
 }
 
-impl<'a> Input<'a> {
-    pub(super) fn open(input: &JoinInput<'a>) -> Result<Self, JoinError> {
-        let (name, object) = (&input.name, input.object);
-        let read = |range, part| read(name, object, range, part);
-        let damaged = |source| JoinError::Damaged { name: name.clone(), source };
-        let size = object.size();
+impl JoinInput<'_> {
+    /// Reads the object's footer and stream table.
+    ///
+    /// # Errors
+    /// If they are unreadable or corrupt.
+    pub fn open(&self) -> Result<(Footer, StreamTable), JoinError> {
+        let read = |range, part| read(&self.name, self.object, range, part);
+        let damaged = |source| JoinError::Damaged { name: self.name.clone(), source };
+        let size = self.object.size();
         let tail = read(size.saturating_sub(Trailer::LEN as u64)..size, ObjectSection::Trailer)?;
         let trailer = Trailer::parse(&tail, size).map_err(damaged)?;
         let footer = Footer::parse(&trailer, &read(trailer.footer_range(), ObjectSection::Info)?).map_err(damaged)?;
         let streams = footer.open_streams(&read(footer.streams.range(), ObjectSection::Streams)?).map_err(damaged)?;
-        let labels = (!streams.is_empty()).then(|| streams.labels(0));
-        let decoder = Decoder::new();
-        Ok(Input {
-            name: name.clone(),
+        Ok((footer, streams))
+    }
+}
+
+impl<'a> Input<'a> {
+    pub(super) fn new(slice: &JoinSlice<'a>) -> Self {
+        let JoinSlice { name, object, footer, streams, selection } = *slice;
+        let mut input = Input {
+            name,
             object,
             footer,
             streams,
-            decoder,
+            selection,
+            decoder: Decoder::new(),
             stream: 0,
-            labels,
+            labels: None,
             loaded: None,
             group: Default::default(),
             blocks: 0..0,
             rows: 0..0,
-        })
-    }
-
-    pub(super) fn name(&self) -> &str {
-        &self.name
+        };
+        input.go_to_stream(selection.streams().start);
+        input
     }
 
     pub(super) fn footer(&self) -> &Footer {
-        &self.footer
+        self.footer
     }
 
     /// Labels of the stream that comes next.
@@ -78,14 +86,18 @@ impl<'a> Input<'a> {
     }
 
     pub(super) fn begin_stream(&mut self) {
-        let mut blocks = self.footer.runs_of(self.stream).map(|(at, _)| at.block);
-        self.blocks = blocks.next().map_or(0..0, |first| first..first + 1 + blocks.len() as u32);
+        let mut blocks = self.footer.runs_of(self.stream).filter(|(_, run)| self.selection.touches(run)).map(|(at, _)| at.block);
+        self.blocks = blocks.next().map_or(0..0, |first| first..first + 1 + blocks.count() as u32);
         self.rows = 0..0;
     }
 
     pub(super) fn end_stream(&mut self) {
-        self.stream += 1;
-        self.labels = (self.stream < self.footer.stream_count).then(|| self.streams.labels(self.stream));
+        self.go_to_stream(self.stream + 1);
+    }
+
+    fn go_to_stream(&mut self, stream: u32) {
+        self.stream = stream;
+        self.labels = self.selection.streams().contains(&stream).then(|| self.streams.labels(stream));
     }
 
     /// The stream's unconsumed rows in the loaded block.
@@ -93,7 +105,7 @@ impl<'a> Input<'a> {
         self.rows.clone()
     }
 
-    /// Time of the next row of the stream.
+    /// Time of the next row of the stream. Only a lower bound until a run that begins before the selection is loaded.
     pub(super) fn next_time(&self) -> Option<i64> {
         match &self.loaded {
             Some(loaded) if !self.rows.is_empty() => Some(loaded.rows.timestamps()[self.rows.start]),
@@ -104,7 +116,7 @@ impl<'a> Input<'a> {
     /// Start time of the stream's next unloaded run. All earlier rows are loaded.
     pub(super) fn next_run_time(&self) -> Option<i64> {
         let block = (!self.blocks.is_empty()).then(|| &self.footer.blocks[self.blocks.start as usize])?;
-        block.run_of(self.stream).map(|run| run.min_time.0)
+        block.run_of(self.stream).map(|run| run.min_time.max(self.selection.times_of(self.stream).start).0)
     }
 
     /// Ensures that the stream's next rows are loaded, if there are any.
@@ -114,6 +126,8 @@ impl<'a> Input<'a> {
             self.load_block(block)?;
             self.blocks.start += 1;
             self.rows = self.footer.blocks[block as usize].run_of(self.stream).map_or(0..0, |run| run.row_range());
+            let times = self.selection.times_of(self.stream);
+            self.rows = self.rows_before(Some(times.start.0)).end..self.rows_before(Some(times.end.0)).end;
         }
         Ok(())
     }
@@ -127,11 +141,11 @@ impl<'a> Input<'a> {
         let group = self.footer.group_range(block);
         if self.group.0 != group {
             self.group = Default::default();
-            self.group = (group.clone(), read(&self.name, self.object, group.clone(), block.timestamps.part)?);
+            self.group = (group.clone(), read(self.name, self.object, group.clone(), block.timestamps.part)?);
         }
         let stored = self.group.1.get((block.range().start - group.start) as usize..).unwrap_or_default();
         let rows = self.decoder.block(block, stored).and_then(|rows| check_order(block, rows));
-        let rows = rows.map_err(|source| JoinError::Damaged { name: self.name.clone(), source })?;
+        let rows = rows.map_err(|source| JoinError::Damaged { name: self.name.to_owned(), source })?;
         let weights = RowWeights::new(&rows);
         self.loaded = Some(LoadedBlock { block: number, rows, weights });
         Ok(())

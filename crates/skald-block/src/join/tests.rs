@@ -291,13 +291,13 @@ fn an_object_remembers_the_deletes_that_all_of_its_rows_went_through() {
     let part = |from: i64| Streams::from([stream("a", (from..from + 50).map(|i| entry(i, format!("line {i}"))))]);
     let [one, two] = [object(info(1), &part(0)).expect("rows"), object(info(2), &part(100)).expect("rows")];
     let inputs = [JoinInput { name: "one".into(), object: &one }];
-    let sieved = join_sieved(&inputs, info(1), options(), &mut Without("9")).expect("some stay").bytes;
+    let sieved = join(&inputs, info(1), options(), &mut Without("9"), INSTANT_ROWS).expect("some stay").bytes;
     assert_eq!((footer(&one).deletes, footer(&sieved).deletes, footer(&sieved).summary.digest.count), (0, 7, 45));
     let again = join_named(&named(std::slice::from_ref(&sieved)), 1, 10).expect("sound").bytes;
     assert_eq!(footer(&again).deletes, 7);
     let with_another = join_named(&named(&[sieved, two]), 1, 10).expect("sound").bytes;
     assert_eq!(footer(&with_another).deletes, 0);
-    assert!(matches!(join_sieved(&inputs, info(1), options(), &mut Without("l")), Err(JoinError::Write(EncodeError::Empty))));
+    assert!(matches!(join(&inputs, info(1), options(), &mut Without("l"), INSTANT_ROWS), Err(JoinError::Write(EncodeError::Empty))));
 }
 
 fn any_entry() -> impl Strategy<Value = Entry> {
@@ -315,6 +315,41 @@ proptest! {
     #[test]
     fn a_join_is_the_object_of_all_rows(parts in prop::collection::vec(any_part(), 0..5), instant_rows in 1u64..40) {
         check(&parts, instant_rows);
+    }
+
+    #[test]
+    fn joined_slices_are_the_objects_of_the_selected_rows_on_each_side_of_a_border(
+        parts in prop::collection::vec((any_part(), 0i64..15, 10i64..35), 1..5),
+        from in ("[a-b]", 0i64..30),
+        to in ("[b-e]", 0i64..30),
+        border in 0i64..30,
+        instant_rows in 1u64..40,
+    ) {
+        let time = |at: i64| Timestamp(DAY.start().0 + at);
+        let [from_key, to_key] = [&from, &to].map(|(app, at)| RowKey { labels: labels(app), time: time(*at) });
+        let mut opened = Vec::new();
+        for (generation, (part, start, end)) in (1..).zip(&parts) {
+            let Some(object) = object(info(generation), part) else { continue };
+            let (footer, streams) = JoinInput { name: String::new(), object: &object }.open().expect("just written");
+            let selection = Selection::new(&streams, TimeRange::new(time(*start), time(*end)), Some(&from_key), Some(&to_key));
+            opened.push((object, footer, streams, selection));
+        }
+        let slices: Vec<_> =
+            opened.iter().map(|(object, footer, streams, selection)| JoinSlice { name: "", object, footer, streams, selection: *selection }).collect();
+        let target = JoinTarget { info: info(1), options: options(), borders: vec![time(border)] };
+        let joined = join_selected(&slices, &target, &mut KeepAll, instant_rows).expect("they are sound");
+        let want = [0..border, border..30].into_iter().filter_map(|side| {
+            let mut selected = Vec::new();
+            for (mut part, start, end) in parts.clone() {
+                for (app, entries) in &mut part {
+                    entries.retain(|(at, ..)| side.contains(at) && (start..end).contains(at));
+                    entries.retain(|(at, ..)| (from.clone()..to.clone()).contains(&(app.clone(), *at)));
+                }
+                selected.push(part);
+            }
+            at_once(&selected, 1, 0)
+        });
+        prop_assert!(joined.into_iter().map(|object| object.bytes).eq(want));
     }
 
     #[test]

@@ -449,7 +449,7 @@ impl ProcessSetup {
                         Err(_) => cluster.sleep(Duration::from_secs(5)).await,
                     }
                 };
-                let _alive = ring.announce_compactor(&self.address, &self.address);
+                let _alive = compactor.join(&ring, &self.address, seams.clock.as_ref()).await;
                 loop {
                     compactor.run_once().await;
                 }

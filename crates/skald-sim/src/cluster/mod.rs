@@ -75,6 +75,7 @@ impl Cluster {
             per_stream_rate_limit_burst: ByteSize(1 << 40),
             max_query_length: Duration::ZERO,
             max_entries_limit_per_query: 0,
+            deletion_mode: "filter-and-delete".to_owned(),
             ..Limits::default()
         };
         let clock = SimClock::new(Timestamp::from_secs(1_768_435_200));

@@ -12,3 +12,4 @@ mod merging;
 mod tables;
 mod tails;
 mod tier;
+mod windows;

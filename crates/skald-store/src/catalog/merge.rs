@@ -1,129 +1,106 @@
-//! Merges stored objects.
+//! What merges do to a table's objects.
 
-use super::{Catalog, DataObject, ReadError};
-use crate::hash_chain::Hash;
-use crate::joining::{CancelGuard, Source, SourceLocation};
-use sha2::{Digest, Sha256};
-use skald_block::{EncodeError, EncodedObject, JoinError, ObjectInfo, Sieve, WriterOptions};
-use skald_model::ErrorKind;
-use skald_model::seam::{Spawner, WorkDropped, run_blocking};
+use super::{Catalog, DataObject, Slice, Table, TableError};
+use crate::StoreError;
+use crate::TableId;
+use crate::hash_chain::Step;
+use crate::manifest::{ABANDONED_AFTER, MergedTimes};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// Bytes of an object that are fetched or hashed at a time.
-const PIECE: u64 = 8 << 20;
-
-pub struct Merged<S> {
-    /// The new object and its hash, or `None` if no entries are left.
-    pub object: Option<(EncodedObject, Hash)>,
-    /// Hashes of the sources, in order.
-    pub hashes: Vec<Hash>,
-    /// The sieve, with its counts.
-    pub sieve: S,
+/// Rows of one table and the result of merging them.
+pub struct Merge {
+    /// Slices of live objects. An object stays live until all its rows are merged.
+    pub sources: Vec<Slice>,
+    /// Their remaining entries, deduplicated; from [`Catalog::put_merged`].
+    pub merged: Vec<Arc<DataObject>>,
+    /// The step to record in the hash chain. Sources that stay live are left out of it.
+    pub step: Step,
+    /// Whether the sources' files are left to [`Catalog::tidy`], so that the step can be undone.
+    pub is_undoable: bool,
 }
 
-/// Why objects were not merged.
-#[derive(Debug, thiserror::Error)]
-pub enum MergeError {
-    /// A source could not be read from the store.
-    #[error("read a data object to merge it")]
-    Read(#[from] ReadError),
-    /// A source is damaged or does not belong with the others.
-    #[error("merge data objects")]
-    Join(#[from] JoinError),
-    /// A source could not be read from disk in full.
-    #[error("read data object '{path}' to hash it")]
-    Unreadable {
-        path: String,
-        #[source]
-        source: crate::StoreError,
-    },
-    /// The process is shutting down.
-    #[error("merging was stopped")]
-    Stopped,
+/// The effect of some merges on a table.
+pub(super) struct MergeEffect<'a> {
+    /// Each merge, with the objects whose last rows it takes.
+    pub(super) used_up: Vec<(&'a Merge, Vec<Arc<DataObject>>)>,
+    pub(super) merged: MergedTimes,
 }
 
-impl MergeError {
-    pub fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Read(source) => source.kind(),
-            Self::Join(source) => source.kind(),
-            Self::Unreadable { source, .. } => source.kind(),
-            Self::Stopped => ErrorKind::Unavailable,
+impl<'a> MergeEffect<'a> {
+    /// Fails if a source is no longer live, or if any of its slice has been merged.
+    pub(super) fn new(table: &Table, merged: MergedTimes, merges: &'a [Merge]) -> Result<Self, TableError> {
+        let mut live: HashSet<u64> = table.objects.iter().map(|object| object.id).collect();
+        let mut effect = MergeEffect { used_up: Vec::new(), merged };
+        for merge in merges {
+            let mut used_up = Vec::new();
+            for source in &merge.sources {
+                let object = &source.object;
+                let times = effect.merged.entry(object.path.clone()).or_default();
+                if !live.contains(&object.id) || times.iter().any(|times| !source.within(*times).is_empty()) {
+                    return Err(TableError::Changed(table.id.clone()));
+                }
+                times.extend(&source.times);
+                if Slice::unmerged(object, &effect.merged).is_empty() {
+                    live.remove(&object.id);
+                    effect.merged.remove(&object.path);
+                    used_up.push(object.clone());
+                }
+            }
+            effect.used_up.push((merge, used_up));
         }
+        Ok(effect)
     }
 
-    /// Name of the object that makes the merge fail permanently.
-    pub fn culprit(&self) -> Option<&str> {
-        match self {
-            Self::Read(ReadError::Damaged { path, .. } | ReadError::Misplaced { path, .. }) | Self::Unreadable { path, .. } => Some(path),
-            Self::Read(ReadError::Store { path, source }) if source.kind() == ErrorKind::NotFound => Some(path),
-            Self::Join(JoinError::Read { name, .. } | JoinError::Damaged { name, .. } | JoinError::Foreign { name, .. }) => Some(name),
-            Self::Read(_) | Self::Join(_) | Self::Stopped => None,
+    /// Puts merged objects at the position of their first source, so that entries with equal timestamps keep their arrival order.
+    pub(super) fn applied_to(&self, objects: &[Arc<DataObject>]) -> Vec<Arc<DataObject>> {
+        let gone: HashSet<u64> = self.used_up.iter().flat_map(|(_, objects)| objects).map(|object| object.id).collect();
+        let mut after = Vec::with_capacity(objects.len());
+        for object in objects {
+            for (merge, _) in &self.used_up {
+                if merge.sources.first().is_some_and(|first| first.object.id == object.id) {
+                    after.extend_from_slice(&merge.merged);
+                }
+            }
+            if !gone.contains(&object.id) {
+                after.push(object.clone());
+            }
         }
+        after
+    }
+
+    pub(super) fn steps(&self) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for (merge, used_up) in &self.used_up {
+            let gone: HashSet<&String> = used_up.iter().map(|object| &object.path).collect();
+            let mut step = merge.step.clone();
+            step.removed.retain(|record| gone.contains(&record.name));
+            steps.push(step);
+        }
+        steps
     }
 }
 
 impl Catalog {
-    /// Merges the entries of `sources` that `sieve` keeps into one object, deduplicated and sorted by labels, then time. The result is not
-    /// stored yet; see [`Catalog::put_merged`].
-    ///
-    /// Memory use: the new object, one block per source and, with a remote store, the encoded sources.
+    /// The objects of `table` once `merges` are published.
     ///
     /// # Errors
-    /// See [`MergeError`].
-    pub async fn merge<S: Sieve + 'static>(
-        &self,
-        sources: &[Arc<DataObject>],
-        spawner: &dyn Spawner,
-        options: WriterOptions,
-        sieve: S,
-    ) -> Result<Merged<S>, MergeError> {
-        let first = sources.first().ok_or(JoinError::Write(EncodeError::Empty))?;
-        let info = ObjectInfo { replaces: Vec::new(), ..self.load_footer(first).await?.info };
-        let mut inputs = Vec::with_capacity(sources.len());
-        for source in sources {
-            let place = match self.store.as_files() {
-                Some(files) => SourceLocation::Disk(files),
-                None => SourceLocation::Memory(self.fetch(source).await?),
-            };
-            inputs.push(Source { name: source.path.clone(), size: source.size, place });
-        }
-        let hash = move || (inputs.iter().map(Source::hash).collect::<Result<Vec<_>, _>>(), inputs);
-        let (hashes, inputs) = run_blocking(spawner, hash).await.map_err(|WorkDropped| MergeError::Stopped)?;
-        let (hashes, waiting) = (hashes?, CancelGuard::default());
-        let join = waiting.join(inputs, info, options, sieve);
-        let merge = move || match join() {
-            (Ok(object), sieve) => {
-                let hash = Hash::of(&object.bytes);
-                Ok(Merged { object: Some((object, hash)), hashes, sieve })
-            }
-            (Err(JoinError::Write(EncodeError::Empty)), sieve) => Ok(Merged { object: None, hashes, sieve }),
-            (Err(error), _) => Err(error.into()),
-        };
-        run_blocking(spawner, merge).await.map_err(|WorkDropped| MergeError::Stopped)?
+    /// When another merge or a removal has taken any of their rows.
+    pub fn live_after(&self, table: &Table, merges: &[Merge]) -> Result<Vec<Arc<DataObject>>, TableError> {
+        Ok(MergeEffect::new(table, self.merged_times(&table.id), merges)?.applied_to(&table.objects))
     }
 
-    async fn fetch(&self, object: &DataObject) -> Result<bytes::Bytes, ReadError> {
-        let mut bytes = bytes::BytesMut::with_capacity(object.size as usize);
-        for start in (0..object.size).step_by(PIECE as usize) {
-            bytes.extend_from_slice(&self.read(object, start..object.size.min(start + PIECE)).await?);
-        }
-        Ok(bytes.freeze())
-    }
-}
-
-impl Source {
-    /// Does blocking disk I/O.
-    fn hash(&self) -> Result<Hash, MergeError> {
-        let files = match &self.place {
-            SourceLocation::Memory(bytes) => return Ok(Hash::of(bytes)),
-            SourceLocation::Disk(files) => files,
-        };
-        let mut hasher = Sha256::new();
-        for start in (0..self.size).step_by(PIECE as usize) {
-            let piece = files.get_range_blocking(&self.name, start..self.size.min(start + PIECE));
-            hasher.update(piece.map_err(|source| MergeError::Unreadable { path: self.name.clone(), source })?);
-        }
-        Ok(Hash::finish(hasher))
+    /// Whether the results of `merges` may be published on a manifest that is newer than they are. Call after reading that manifest.
+    ///
+    /// [`Catalog::tidy`] publishes a manifest before it deletes abandoned objects. So no manifest may be late enough to be that one.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn are_safe_from_tidying(&self, id: &TableId, merges: &[Merge]) -> Result<bool, StoreError> {
+        let manifests = self.store.list(&format!("{id}/manifest/")).await?;
+        let listed = self.store.list(&format!("{id}/merged/")).await?;
+        let deadlines: HashMap<_, _> = listed.iter().map(|meta| (&meta.name, meta.modified.plus(ABANDONED_AFTER / 2))).collect();
+        let newest = manifests.iter().map(|meta| meta.modified).max();
+        Ok(merges.iter().flat_map(|merge| &merge.merged).all(|object| deadlines.get(&object.path).is_some_and(|at| newest < Some(*at))))
     }
 }

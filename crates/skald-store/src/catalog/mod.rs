@@ -1,5 +1,6 @@
 //! Which data objects are live, and their footers.
 
+mod absorbed;
 mod bucket;
 mod caches;
 mod flushed;
@@ -14,6 +15,7 @@ mod read;
 mod reading;
 mod recording;
 mod removal;
+mod slice;
 mod slot;
 mod swap;
 mod table;
@@ -22,12 +24,13 @@ mod tail;
 mod tests;
 
 pub use caches::CacheSizes;
-pub use merge::{MergeError, Merged};
+pub use merge::Merge;
 pub use metrics::Metrics;
 pub use object::{DataObject, OpenObject, ReadError};
-pub use publish::{Merge, Publisher, TableError};
+pub use publish::{Publisher, TableError};
 pub use reading::{ReadQueued, ReportedObjects};
 pub use removal::TidyError;
+pub use slice::Slice;
 pub use slot::Uncovered;
 pub(crate) use swap::covers;
 pub use table::Table;
@@ -74,6 +77,8 @@ pub struct Catalog {
     /// Objects of removed days. Their files are deleted once no reader holds them.
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
     unconfirmed: Unconfirmed,
+    /// The long hash chain that was used last.
+    last_chain: Mutex<Option<(TableId, hash_chain::Chain)>>,
     /// Limits the tables that load at a time.
     loads: Semaphore,
     caches: Caches,
@@ -173,6 +178,7 @@ impl Catalog {
             retired: Mutex::default(),
             withdrawn: Mutex::default(),
             unconfirmed: Unconfirmed::default(),
+            last_chain: Mutex::default(),
             loads: Semaphore::new(LOADS_MAX),
             next_id: AtomicU64::new(0),
             removals: AtomicU64::new(0),

@@ -1,15 +1,15 @@
 //! Publishes manifests for new indexes and merged objects.
 
+use super::merge::{Merge, MergeEffect};
 use super::slot::{FreshObjects, InheritedState, ManifestState, Slot};
 use super::{Catalog, DataObject, Table};
-use crate::hash_chain::Step;
 use crate::manifest::{self, Content, Manifest, NamedFile, Writer};
 use crate::{IndexName, ObjectName, Origin, StoreError, TableId};
 use bytes::Bytes;
 use skald_block::EncodedObject;
 use skald_model::seam::Random;
 use skald_model::{DiskId, ErrorKind};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,18 +22,6 @@ pub struct Publisher {
     /// Disk of the process.
     pub disk: DiskId,
     pub random: Arc<dyn Random>,
-}
-
-/// Objects of one table and the result of merging them.
-pub struct Merge {
-    /// Live objects of the table.
-    pub sources: Vec<Arc<DataObject>>,
-    /// Their remaining entries, deduplicated; from [`Catalog::put_merged`]. `None` if no entries are left.
-    pub merged: Option<Arc<DataObject>>,
-    /// The step to record in the hash chain.
-    pub step: Step,
-    /// Whether the sources' files are left to [`Catalog::tidy`], so that the step can be undone.
-    pub is_undoable: bool,
 }
 
 /// Why a manifest was not published.
@@ -115,8 +103,8 @@ impl Catalog {
         self.publish_merges(table, &[], considered, index, by).await
     }
 
-    /// Like [`Catalog::publish_index`], and atomically replaces merge sources with the merged objects. `considered` must contain the merged
-    /// objects, not their sources.
+    /// Like [`Catalog::publish_index`], and atomically replaces merge sources with the merged objects. `considered` must be from
+    /// [`Catalog::live_after`].
     ///
     /// The sources' files are deleted an hour later, once no reader holds them. In a shared store, [`Catalog::tidy`] deletes them.
     ///
@@ -136,18 +124,20 @@ impl Catalog {
         self.put_beside(id, &path, index).await?;
         let turn = self.change_slot(id, |slot| slot.turn.clone());
         let _turn = turn.lock().await;
-        let (current, objects) = self.change_slot(id, |slot| self.next_objects(slot, table.manifest, merges, considered))?;
-        let sources = || merges.iter().flat_map(|merge| &merge.sources);
-        let mut absorbed = current.absorbed;
-        absorbed.extend(sources().filter(|source| source.name.is_incoming()).map(|source| source.path.clone()));
+        let effect = MergeEffect::new(&self.change_slot(id, |slot| slot.table.clone()), self.merged_times(id), merges)?;
+        let (current, objects) = self.change_slot(id, |slot| self.next_objects(slot, table.manifest, &effect, considered))?;
+        let used_up = effect.used_up.iter().flat_map(|(_, objects)| objects);
+        let mut absorbed = BTreeSet::from_iter(current.absorbed.names());
+        absorbed.extend(used_up.filter(|source| source.name.is_incoming()).map(|source| source.path.clone()));
         // A table with no objects left counts as removed and has no index.
         let file = (merges.is_empty() || !objects.is_empty()).then_some(file);
         let content = Content {
             objects: objects.iter().map(|object| NamedFile { name: object.path.clone(), size: object.size }).collect(),
             index: file.iter().cloned().collect(),
-            changes: self.changes_with(current.changes, merges.iter().map(|merge| merge.step.clone()).collect(), by),
+            changes: self.changes_with(current.changes, effect.steps(), by),
             absorbed: absorbed.into_iter().collect(),
             rows: objects.iter().filter_map(|object| Some((object.path.clone(), object.rows()?))).collect(),
+            merged: effect.merged.clone(),
             ..Content::default()
         };
         let manifest = self.publish_manifest(id, table.manifest, content, by).await?;
@@ -157,14 +147,14 @@ impl Catalog {
             let table = Arc::make_mut(&mut slot.table);
             table.index = file.map(|file| self.table_index(&file));
             // Flushes and uploads may have changed other objects meanwhile.
-            table.objects = with_merges(&table.objects, merges);
+            table.objects = effect.applied_to(&table.objects);
         });
-        merges.iter().filter_map(|merge| merge.merged.as_ref()).for_each(|merged| self.note_live(merged));
-        for merge in merges {
+        merges.iter().flat_map(|merge| &merge.merged).for_each(|merged| self.note_live(merged));
+        for (merge, used_up) in effect.used_up {
             if self.is_shared() || merge.is_undoable {
-                self.withdraw(id, &merge.sources);
+                self.withdraw(id, &used_up);
             } else {
-                self.retire(merge.sources.clone(), SOURCES_STAY);
+                self.retire(used_up, SOURCES_STAY);
             }
         }
         Ok(manifest.number)
@@ -175,18 +165,16 @@ impl Catalog {
         &self,
         slot: &Slot,
         before: u64,
-        merges: &[Merge],
+        effect: &MergeEffect<'_>,
         considered: &[Arc<DataObject>],
     ) -> Result<(InheritedState, Vec<Arc<DataObject>>), TableError> {
         let id = &slot.table.id;
         let ManifestState::Known(current) = &slot.manifest else { return Err(TableError::Unknown(id.clone())) };
-        let live: HashSet<u64> = slot.table.objects.iter().map(|object| object.id).collect();
         let considered: HashSet<u64> = considered.iter().map(|object| object.id).collect();
-        let mut sources = merges.iter().flat_map(|merge| &merge.sources);
-        let objects = with_merges(&slot.table.objects, merges);
+        let objects = effect.applied_to(&slot.table.objects);
         // An index lookup would miss an object that the manifest names but the index lacks.
         let is_forgotten = |object: &Arc<DataObject>| object.is_named() && !considered.contains(&object.id);
-        if slot.table.manifest != before || !sources.all(|source| live.contains(&source.id)) || objects.iter().any(is_forgotten) {
+        if slot.table.manifest != before || objects.iter().any(is_forgotten) {
             return Err(TableError::Changed(id.clone()));
         }
         let is_named = |object: &Arc<DataObject>| considered.contains(&object.id) && self.is_stored(object);
@@ -218,15 +206,4 @@ impl Catalog {
             }
         }
     }
-}
-
-/// Puts each merged object at the position of its first source, so that entries with equal timestamps keep their arrival order.
-fn with_merges(objects: &[Arc<DataObject>], merges: &[Merge]) -> Vec<Arc<DataObject>> {
-    let sources: HashSet<u64> = merges.iter().flat_map(|merge| &merge.sources).map(|source| source.id).collect();
-    let merged_at = |object: &Arc<DataObject>| {
-        let merge = merges.iter().find(|merge| merge.sources.first().is_some_and(|first| first.id == object.id));
-        merge.and_then(|merge| merge.merged.clone())
-    };
-    let place = |object: &Arc<DataObject>| if sources.contains(&object.id) { merged_at(object) } else { Some(object.clone()) };
-    objects.iter().filter_map(place).collect()
 }

@@ -7,6 +7,9 @@ use crate::hash_chain::{self, ChainError, Change, History, Step};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+/// Shorter chains, in bytes, are cheap to read again, and do not displace a long one from memory.
+const LONG_CHAIN: usize = 32 << 10;
+
 impl Catalog {
     /// Appends the newest manifest's changes to the table's chain and returns the resulting history.
     ///
@@ -15,13 +18,27 @@ impl Catalog {
     pub async fn record(&self, id: &TableId) -> Result<History, ChainError> {
         self.read_manifest(id).await;
         let carried = self.with_slot(id, Slot::carried).unwrap_or_default();
-        let chain = hash_chain::append(self.store.as_ref(), id, &carried).await?;
+        let history = self.append_to_chain(id, &carried).await?;
         self.change_slot(id, |slot| {
             if let ManifestState::Known(current) = &mut slot.manifest {
                 current.changes.retain(|change| carried.iter().all(|recorded| recorded.id != change.id));
             }
         });
-        Ok(History::of(&chain, &[]))
+        Ok(history)
+    }
+
+    /// Appends changes that need no manifest, and returns the resulting history.
+    ///
+    /// # Errors
+    /// See [`ChainError`].
+    pub async fn append_to_chain(&self, id: &TableId, changes: &[Change]) -> Result<History, ChainError> {
+        let known = self.last_chain.lock().take_if(|(table, _)| table == id).map(|(_, chain)| chain);
+        let chain = hash_chain::append_to(self.store.as_ref(), id, known, changes).await?;
+        let history = History::of(&chain, &[]);
+        if chain.text().len() >= LONG_CHAIN {
+            *self.last_chain.lock() = Some((id.clone(), chain));
+        }
+        Ok(history)
     }
 
     /// A number that changes when a table gets a manifest or a stored object. Reads nothing, and is `None` until the table has been listed.

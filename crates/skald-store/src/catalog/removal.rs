@@ -3,13 +3,16 @@
 use super::slot::{ListingAge, ManifestState, Slot, stored_files};
 use super::{Catalog, DataObject, Publisher, TableError};
 use crate::hash_chain::{ObjectRecord, Reason, Step};
-use crate::manifest::{self, Content, GRACE, LoadError, Manifest};
-use crate::{ManifestName, StoreError, TableId};
+use crate::manifest::{self, Content, GRACE, KeptManifests, LoadError, Manifest};
+use crate::{ManifestName, StoreError, TableFile, TableId};
 use skald_model::seam::Random;
 use skald_model::{Day, TenantId, Timestamp};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+
+/// Files that one call to the store deletes.
+const DELETED_AT_ONCE: usize = 100;
 
 /// An object that is no longer live and awaits deletion.
 pub(super) struct Retired {
@@ -46,7 +49,7 @@ impl Catalog {
             let mut absorbed: BTreeSet<String> = left.cloned().collect();
             if let ManifestState::Known(current) = &slot.manifest {
                 // Readers may still hold objects from an earlier removal.
-                absorbed.extend(current.absorbed.iter().cloned());
+                absorbed.extend(current.absorbed.names());
             }
             // Without a readable manifest, any merged object may be live.
             let merged = slot.files.others.iter().filter(|path| slot.table.problem.is_some() && path.contains("/merged/"));
@@ -139,9 +142,13 @@ impl Catalog {
         retired.iter().filter(|retired| retired.object.name.table == *id).map(|retired| retired.object.path.clone()).collect()
     }
 
-    /// Deletes files of a table in this order, and forgets them.
+    /// Deletes files of a table and forgets them. Manifests must come last, and go in their order.
     async fn delete_files(&self, id: &TableId, files: &[String]) -> Result<(), StoreError> {
-        for name in files {
+        let (others, manifests) = files.split_at(files.partition_point(|name| !matches!(name.parse(), Ok(TableFile::Manifest(_)))));
+        for batch in others.chunks(DELETED_AT_ONCE) {
+            self.store.delete_many(batch).await?;
+        }
+        for name in manifests {
             self.store.delete(name).await?;
         }
         self.change_slot(id, |slot| {
@@ -203,20 +210,16 @@ impl Catalog {
             return Ok(0);
         }
         let listing = manifest::list_table(self.store.as_ref(), id).await?;
-        let mut kept = Vec::new();
-        for number in manifest::kept(&listing, now) {
-            let size = listing.manifests[&number].size;
-            kept.push(manifest::read_manifest(self.store.as_ref(), id, number, size).await?);
-        }
+        let kept = KeptManifests::read(self.store.as_ref(), id, &listing, now).await?;
         if !self.change_slot(id, |slot| matches!(slot.manifest, ManifestState::Known(_))) {
             return Ok(0);
         }
-        if self.change_slot(id, |slot| slot.table.manifest) != kept.last().map_or(0, |newest| newest.number) {
+        if self.change_slot(id, |slot| slot.table.manifest) != kept.newest.as_ref().map_or(0, |newest| newest.number) {
             // Another process has published. Following its manifest with our own idea of the objects would undo its work.
             self.invalidate(id);
             return Ok(0);
         }
-        if kept.is_empty() && !listing.incoming.is_empty() {
+        if kept.newest.is_none() && !listing.incoming.is_empty() {
             // With no manifest to republish, nothing would stop a stalled publisher from naming deleted files.
             return Ok(0);
         }
@@ -226,7 +229,7 @@ impl Catalog {
         let mut staying = self.retired_names(id);
         staying.extend(garbage.iter().filter(|name| spared.contains(*name)).cloned());
         // Without the manifest that removed the day, an object that stays would be live again.
-        if !staying.is_empty() && kept.last().is_some_and(Manifest::removes_all) {
+        if !staying.is_empty() && kept.newest.as_ref().is_some_and(Manifest::removes_all) {
             return Ok(0);
         }
         garbage.retain(|name| !staying.contains(name));
@@ -241,7 +244,7 @@ impl Catalog {
             }
         });
         let is_unnamed = |name: &String| name.contains("/index/") || name.contains("/merged/");
-        if let Some(newest) = kept.pop()
+        if let Some(newest) = kept.newest
             && !newest.removes_all()
             && garbage.iter().any(is_unnamed)
         {

@@ -1,8 +1,9 @@
 //! The catalogue's state for one table.
 
+use super::absorbed::AbsorbedNames;
 use super::{DataObject, Table};
 use crate::hash_chain::Change;
-use crate::manifest::{Listing, Manifest};
+use crate::manifest::{Listing, Manifest, MergedTimes};
 use crate::{ObjectName, TableId};
 use skald_model::Timestamp;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -73,7 +74,8 @@ impl FreshObjects {
 /// State that the next manifest inherits from the newest one.
 #[derive(Debug, Clone, Default)]
 pub(super) struct InheritedState {
-    pub(super) absorbed: BTreeSet<String>,
+    pub(super) absorbed: AbsorbedNames,
+    pub(super) merged: MergedTimes,
     pub(super) changes: Vec<Change>,
 }
 
@@ -131,9 +133,10 @@ impl Slot {
     /// Notes the newest manifest, if there is one.
     pub(super) fn know(&mut self, newest: Option<&Manifest>) {
         Arc::make_mut(&mut self.table).manifest = newest.map_or(0, |manifest| manifest.number);
-        let absorbed = newest.iter().flat_map(|manifest| &manifest.content.absorbed).cloned().collect();
+        let absorbed = newest.map(|manifest| AbsorbedNames::new(&manifest.content.absorbed)).unwrap_or_default();
+        let merged = newest.map(|manifest| manifest.content.merged.clone()).unwrap_or_default();
         let changes = newest.iter().flat_map(|manifest| &manifest.content.changes).cloned().collect();
-        self.manifest = ManifestState::Known(InheritedState { absorbed, changes });
+        self.manifest = ManifestState::Known(InheritedState { absorbed, merged, changes });
     }
 
     pub(super) fn needs_listing(&self) -> bool {

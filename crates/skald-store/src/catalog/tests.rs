@@ -9,11 +9,11 @@ use crate::tier::{Tier, TierMetrics, TierSettings};
 use crate::{Fault, FaultyStore, MemoryStore, Operation, Origin};
 use bytes::Bytes;
 use futures::executor::block_on;
-use skald_block::{KeepAll, ObjectInfo, ObjectWriter, WriterOptions};
+use skald_block::{JoinInput, ObjectInfo, ObjectWriter, WriterOptions, join_objects};
 use skald_index::IndexWriter;
 use skald_model::GenerationPart;
 use skald_model::seam::Seams;
-use skald_testkit::{InlinePool, SeededRandom, SimClock, SimSpawner, SimWorld, labels, rows};
+use skald_testkit::{InlinePool, SeededRandom, SimClock, SimWorld, labels, rows};
 use std::time::Duration;
 
 const DAY: Day = Day(20_468);
@@ -460,9 +460,10 @@ impl World {
     fn begin_merge(&self, catalog: &Catalog) -> Begun {
         let of_table = only_table(catalog, "t").expect("it has objects");
         let sources = of_table.objects.clone();
-        let joined =
-            block_on(catalog.merge(&sources, SimSpawner::new().as_ref(), WriterOptions::default(), KeepAll)).expect("they can be joined");
-        let (object, _) = joined.object.expect("they have rows");
+        let bytes: Vec<Bytes> = sources.iter().map(|source| block_on(catalog.read(source, 0..source.size)).expect("it is there")).collect();
+        let inputs: Vec<_> = sources.iter().zip(&bytes).map(|(source, object)| JoinInput { name: source.path.clone(), object }).collect();
+        let info = inputs[0].open().expect("it is sound").0.info;
+        let object = join_objects(&inputs, info, WriterOptions::default()).expect("they can be joined");
         let merged = block_on(catalog.put_merged(&table("t"), "default", &object, &self.publisher())).expect("the store takes it");
         let index = IndexWriter::new(vec![merged.path.clone()]).expect("one name").finish().expect("it is small");
         let removed = sources.iter().map(|source| ObjectRecord::named(&source.path)).collect();
@@ -470,7 +471,7 @@ impl World {
         Begun {
             table: of_table,
             considered: vec![merged.clone()],
-            merges: vec![Merge { sources, merged: Some(merged), step, is_undoable: false }],
+            merges: vec![Merge { sources: sources.iter().map(Slice::whole).collect(), merged: vec![merged], step, is_undoable: false }],
             index,
         }
     }

@@ -88,11 +88,22 @@ impl ObjectRecord {
 
 impl Hash {
     pub fn of(bytes: &[u8]) -> Self {
-        Self::finish(Sha256::new_with_prefix(bytes))
+        Hasher::default().update(bytes).finish()
+    }
+}
+
+/// Computes a [`struct@Hash`] piece by piece.
+#[derive(Default)]
+pub struct Hasher(Sha256);
+
+impl Hasher {
+    #[must_use]
+    pub fn update(self, bytes: &[u8]) -> Self {
+        Hasher(self.0.chain_update(bytes))
     }
 
-    pub(crate) fn finish(hasher: Sha256) -> Self {
-        Hash(hasher.finalize().into())
+    pub fn finish(self) -> Hash {
+        Hash(self.0.finalize().into())
     }
 }
 

@@ -12,9 +12,9 @@ mod tests;
 mod text;
 mod verify;
 
-pub use change::{Change, Hash, ObjectRecord, Reason, Step};
+pub use change::{Change, Hash, Hasher, ObjectRecord, Reason, Step};
 pub use history::{History, ObjectHistory};
 pub use stored::{ChainError, FOLDER, Snapshot, append, days, folder, hash_if_sound, hash_object, read};
-pub(crate) use stored::{chained_days, table_of};
+pub(crate) use stored::{append_to, chained_days, table_of};
 pub use text::{Chain, ChainDamage, Head};
 pub use verify::{DayReport, Finding, verify};

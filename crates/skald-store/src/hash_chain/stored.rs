@@ -1,9 +1,8 @@
 //! Reading and extending the chains in a store.
 
-use super::{Chain, ChainDamage, Change, Hash, Head, History};
+use super::{Chain, ChainDamage, Change, Hash, Hasher, Head, History};
 use crate::manifest::{LoadError, TableFiles, load_table};
 use crate::{Numbered, NumberedError, ObjectStore, StoreError, TableId};
-use sha2::{Digest, Sha256};
 use skald_block::{FormatError, verify_checksums};
 use skald_model::seam::{CpuPool, run_on_pool};
 use skald_model::{Day, ErrorKind, TenantId};
@@ -114,7 +113,20 @@ pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, Cha
 /// # Errors
 /// As for [`read`]. Some may be appended; calling again is safe.
 pub async fn append(store: &dyn ObjectStore, table: &TableId, changes: &[Change]) -> Result<Chain, ChainError> {
-    let chain = read(store, table).await?;
+    append_to(store, table, None, changes).await
+}
+
+/// Like [`append`], without reading the chain if the store still has the length and size of `known`.
+pub(crate) async fn append_to(
+    store: &dyn ObjectStore,
+    table: &TableId,
+    known: Option<Chain>,
+    changes: &[Change],
+) -> Result<Chain, ChainError> {
+    let chain = match known {
+        Some(known) if is_stored(store, table, &known).await? => known,
+        _ => read(store, table).await?,
+    };
     let Some(first) = changes.first().filter(|_| chain.head().is_none()) else { return extend(store, table, chain, changes, None).await };
     // Days can be created in any order, so a new day links to the previous one and is linked from the next.
     let days = chained_days(store, &table.tenant).await?;
@@ -124,6 +136,11 @@ pub async fn append(store: &dyn ObjectStore, table: &TableId, changes: &[Change]
         extend(store, &later, of_later, &[Change { id: first.id.clone(), at: first.at, steps: Vec::new() }], chain.head()).await?;
     }
     Ok(chain)
+}
+
+async fn is_stored(store: &dyn ObjectStore, table: &TableId, chain: &Chain) -> Result<bool, ChainError> {
+    let newest = Numbered::new(store, &folder(table)).list().await?.pop_last();
+    Ok(newest == Some((chain.length(), chain.text().len() as u64)))
 }
 
 async fn extend(
@@ -204,10 +221,10 @@ pub async fn hash_if_sound(
 /// # Errors
 /// When the read fails.
 pub async fn hash_object(store: &dyn ObjectStore, name: &str, size: u64, pool: &dyn CpuPool) -> Result<Hash, ChainError> {
-    let mut hasher = Sha256::new();
+    let mut hasher = Hasher::default();
     for start in (0..size).step_by(PIECE as usize) {
         let piece = store.uncached().get_range(name, start..size.min(start + PIECE)).await?;
-        hasher = run_on_pool(pool, move || hasher.chain_update(&piece)).await.map_err(|_| ChainError::Stopped)?;
+        hasher = run_on_pool(pool, move || hasher.update(&piece)).await.map_err(|_| ChainError::Stopped)?;
     }
-    Ok(Hash::finish(hasher))
+    Ok(hasher.finish())
 }

@@ -1,7 +1,7 @@
 //! Decides which of a table's files can be deleted.
 
-use super::{Listing, Manifest};
-use crate::{ObjectStore, StoreError};
+use super::{Content, Listing, LoadError, Manifest, read_manifest};
+use crate::{ObjectStore, StoreError, TableId};
 use bytes::Bytes;
 use skald_model::Timestamp;
 use skald_model::seam::Random;
@@ -25,8 +25,41 @@ pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
     numbers.into_iter().zip(successors).filter(|(_, successor)| keeps(*successor)).map(|(number, _)| number).collect()
 }
 
-/// The table's deletable files, in a safe deletion order: manifests last, oldest first. `kept` must hold every manifest that [`kept`]
-/// names. `now` is the store's time, see [`store_now`].
+/// What the manifests that [`kept`] names say together. Takes about the memory of one, however many they are.
+#[derive(Default)]
+pub struct KeptManifests {
+    /// Descending.
+    numbers: Vec<u64>,
+    pub newest: Option<Manifest>,
+    /// The files that any of them names.
+    named: HashSet<String>,
+    /// The objects that all of them absorb.
+    absorbed: HashSet<String>,
+}
+
+impl KeptManifests {
+    /// Reads them one by one. If the newest removed the table, only that one counts.
+    ///
+    /// # Errors
+    /// When one cannot be read.
+    pub async fn read(store: &dyn ObjectStore, table: &TableId, listing: &Listing, now: Timestamp) -> Result<Self, LoadError> {
+        let mut all = KeptManifests::default();
+        for number in kept(listing, now).into_iter().rev() {
+            let manifest = read_manifest(store, table, number, listing.manifests[&number].size).await?;
+            let Content { objects, index, absorbed, .. } = &manifest.content;
+            let is_newest = all.newest.is_none();
+            all.numbers.push(number);
+            all.named.extend(objects.iter().chain(index).map(|file| file.name.clone()));
+            all.absorbed = absorbed.iter().filter(|name| is_newest || all.absorbed.contains(*name)).cloned().collect();
+            if all.newest.get_or_insert(manifest).removes_all() {
+                break;
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// The table's deletable files, in a safe deletion order: manifests last, oldest first. `now` is the store's time, see [`store_now`].
 ///
 /// - A merged object or index file is deleted if no kept manifest names it and it is older than [`ABANDONED_AFTER`].
 /// - An incoming object is deleted if every kept manifest absorbs it and the oldest of them is older than `delay`, capped at [`GRACE`].
@@ -34,26 +67,19 @@ pub fn kept(listing: &Listing, now: Timestamp) -> Vec<u64> {
 ///
 /// If the newest manifest names nothing, the whole table was removed. All its files stay for `delay`, so that it can be restored, and are
 /// then deleted regardless of older manifests, the newest manifest last.
-pub fn garbage(listing: &Listing, kept: &[Manifest], now: Timestamp, delay: Duration) -> Vec<String> {
-    let removal = kept.last().filter(|newest| newest.removes_all());
-    let kept = removal.map_or(kept, std::slice::from_ref);
+pub fn garbage(listing: &Listing, kept: &KeptManifests, now: Timestamp, delay: Duration) -> Vec<String> {
+    let removal = kept.newest.as_ref().filter(|newest| newest.removes_all());
     // With a longer delay, a table that keeps getting new manifests would never purge deleted lines.
     let delay = if removal.is_some() { delay } else { delay.min(GRACE) };
-    let is_due = kept.first().and_then(|oldest| listing.manifests.get(&oldest.number)).is_some_and(|meta| meta.modified.plus(delay) <= now);
+    let is_due = kept.numbers.last().and_then(|oldest| listing.manifests.get(oldest)).is_some_and(|meta| meta.modified.plus(delay) <= now);
     if removal.is_some() && !is_due {
         return Vec::new();
     }
-    let named: HashSet<&str> = kept
-        .iter()
-        .flat_map(|manifest| manifest.content.objects.iter().chain(&manifest.content.index))
-        .map(|file| file.name.as_str())
-        .collect();
-    let absorbed: Vec<HashSet<&str>> = kept.iter().map(|manifest| manifest.content.absorbed.iter().map(String::as_str).collect()).collect();
-    let is_absorbed = |name: &str| is_due && !named.contains(name) && absorbed.iter().all(|names| names.contains(name));
+    let is_absorbed = |name: &str| is_due && !kept.named.contains(name) && kept.absorbed.contains(name);
     let by_name = listing.merged.iter().map(|(_, meta)| meta).chain(&listing.index);
-    let abandoned = by_name.filter(|meta| !named.contains(meta.name.as_str()) && meta.modified.plus(ABANDONED_AFTER) <= now);
+    let abandoned = by_name.filter(|meta| !kept.named.contains(meta.name.as_str()) && meta.modified.plus(ABANDONED_AFTER) <= now);
     let absorbed = listing.incoming.iter().map(|(_, meta)| meta).filter(|meta| is_absorbed(&meta.name));
-    let is_kept = |number: &u64| kept.iter().any(|manifest| manifest.number == *number);
+    let is_kept = |number: &u64| kept.numbers.contains(number);
     let outdated = listing.manifests.iter().filter(|(number, _)| !is_kept(number)).map(|(_, meta)| meta);
     let mut garbage: Vec<String> = absorbed.chain(abandoned).chain(outdated).map(|meta| meta.name.clone()).collect();
     // A merged object or index that outlives the last manifest simply counts as abandoned.

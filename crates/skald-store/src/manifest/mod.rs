@@ -18,7 +18,7 @@ mod text;
 #[cfg(test)]
 mod tests;
 
-pub use garbage::{ABANDONED_AFTER, GRACE, garbage, kept, store_now};
+pub use garbage::{ABANDONED_AFTER, GRACE, KeptManifests, garbage, kept, store_now};
 pub(crate) use load::LISTINGS_MAX;
 pub use load::{Listing, LoadError, TableFiles, list_table, load_table, read_manifest};
 pub use publish::{PublishError, publish};
@@ -27,7 +27,7 @@ pub use text::ManifestError;
 use crate::hash_chain::Change;
 use skald_block::ObjectSummary;
 use skald_model::seam::Random;
-use skald_model::{DiskId, Timestamp};
+use skald_model::{DiskId, TimeRange, Timestamp};
 use std::collections::BTreeMap;
 
 /// One version of a table's set of live files.
@@ -61,9 +61,13 @@ pub struct Content {
     pub removed: Vec<String>,
     /// Row summaries of live objects, by name. May be incomplete.
     pub rows: BTreeMap<String, RowSummary>,
+    pub merged: MergedTimes,
     /// Changes of earlier manifests that may not be in the hash chain yet, followed by this manifest's own.
     pub changes: Vec<Change>,
 }
+
+/// For live objects, by name: the times whose rows have been merged into other objects. Losing it only makes a compactor repeat that work.
+pub type MergedTimes = BTreeMap<String, Vec<TimeRange>>;
 
 /// Count and time span of an object's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -207,10 +207,7 @@ fn a_manifest_is_kept_for_the_grace_from_when_it_has_a_successor() {
 fn collect(store: &dyn ObjectStore) -> Vec<String> {
     let now = block_on(store_now(store, &SeededRandom::new(1))).expect("it is in memory");
     let listing = load(store).listing;
-    let manifests: Vec<Manifest> = kept(&listing, now)
-        .into_iter()
-        .map(|number| block_on(read_manifest(store, &table(), number, listing.manifests[&number].size)).expect("it is there"))
-        .collect();
+    let manifests = block_on(KeptManifests::read(store, &table(), &listing, now)).expect("they are there");
     let garbage = garbage(&listing, &manifests, now, Duration::ZERO);
     garbage.iter().for_each(|name| delete(store, name));
     garbage

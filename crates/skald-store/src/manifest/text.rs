@@ -6,7 +6,7 @@ use crate::hash_chain::Change;
 use crate::{TableFile, TableId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use skald_model::{DiskId, ErrorKind, Timestamp};
+use skald_model::{DiskId, ErrorKind, TimeRange, Timestamp};
 use std::collections::BTreeMap;
 
 /// The version we write. All earlier ones can be read.
@@ -88,9 +88,15 @@ struct FileText {
     min_time: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     max_time: Option<i64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    merged: Vec<(i64, i64)>,
 }
 
 impl FileText {
+    fn merged_times(&self) -> Vec<TimeRange> {
+        self.merged.iter().map(|(start, end)| TimeRange::new(Timestamp(*start), Timestamp(*end))).collect()
+    }
+
     fn summary(&self) -> Option<RowSummary> {
         Some(RowSummary { count: self.rows?, min_time: Timestamp(self.min_time?), max_time: Timestamp(self.max_time?) })
     }
@@ -118,7 +124,8 @@ impl Manifest {
             let text = |file: &NamedFile| {
                 let known = self.content.rows.get(&file.name);
                 let (min_time, max_time) = (known.map(|rows| rows.min_time.0), known.map(|rows| rows.max_time.0));
-                Ok(FileText { name: short(&file.name)?, size: file.size, rows: known.map(|rows| rows.count), min_time, max_time })
+                let merged = self.content.merged.get(&file.name).into_iter().flatten().map(|times| (times.start.0, times.end.0)).collect();
+                Ok(FileText { name: short(&file.name)?, size: file.size, rows: known.map(|rows| rows.count), min_time, max_time, merged })
             };
             files.iter().map(text).collect()
         };
@@ -177,6 +184,8 @@ impl Manifest {
         let names = |names: Vec<String>| names.into_iter().map(|name| named(name, false)).collect::<Result<Vec<_>, _>>();
         let summaries = text.objects.iter().filter_map(|file| Some((format!("{table}/{}", file.name), file.summary()?)));
         let rows: BTreeMap<String, RowSummary> = summaries.collect();
+        let partly_merged = text.objects.iter().filter(|file| !file.merged.is_empty());
+        let merged = partly_merged.map(|file| (format!("{table}/{}", file.name), file.merged_times())).collect();
         let absorbed_len = text.absorbed.iter().map(Absorbed::len).sum();
         if absorbed_len > ABSORBED_MAX {
             return Err(ManifestError::TooManyAbsorbed(absorbed_len));
@@ -193,6 +202,7 @@ impl Manifest {
             absorbed,
             removed: names(text.removed)?,
             rows,
+            merged,
             changes: text.changes,
         };
         Ok(Manifest { number, previous: text.previous, writer, content })

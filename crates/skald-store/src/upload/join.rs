@@ -1,9 +1,9 @@
 //! Joins queued objects into one.
 
 use super::group::{Batch, group_of};
-use crate::joining::{Source, SourceLocation};
+use crate::joining::{CancelGuard, SourceBytes, SourceReader};
 use crate::{LocalStore, ObjectName};
-use skald_block::ObjectInfo;
+use skald_block::{EncodedObject, JoinError, JoinInput, ObjectInfo, WriterOptions, join_objects};
 use std::sync::Arc;
 
 /// Footer info for the joined object `name`.
@@ -21,7 +21,12 @@ pub(super) fn info(batch: &Batch, name: &ObjectName) -> ObjectInfo {
 }
 
 /// A batch's queued files as join sources.
-pub(super) fn sources(batch: &Batch, files: &Arc<LocalStore>) -> Vec<Source> {
-    let source = |path: &str, size| Source { name: path.to_owned(), size, place: SourceLocation::Disk(files.clone()) };
-    batch.members.iter().map(|member| source(&member.path, member.size)).collect()
+pub(super) fn sources(batch: &Batch, files: &Arc<LocalStore>, guard: &CancelGuard) -> Vec<SourceReader> {
+    batch.members.iter().map(|member| guard.reader(&member.path, member.size, SourceBytes::Disk(files.clone()))).collect()
+}
+
+/// Blocks for about one CPU second per 100 MB of lines.
+pub(super) fn run(sources: &[SourceReader], info: ObjectInfo, options: WriterOptions) -> Result<EncodedObject, JoinError> {
+    let inputs: Vec<_> = sources.iter().map(|source| JoinInput { name: source.name.clone(), object: source }).collect();
+    join_objects(&inputs, info, options)
 }

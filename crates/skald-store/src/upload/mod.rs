@@ -33,7 +33,7 @@ use futures::future::select;
 use futures::stream::StreamExt;
 use group::{Batch, GroupId, UploadPolicy, batches, group_of, joined_name};
 use parking_lot::Mutex;
-use skald_block::{FormatVersion, JoinError, KeepAll, RowDigest, WriterOptions};
+use skald_block::{FormatVersion, JoinError, RowDigest, WriterOptions};
 use skald_model::seam::{Seams, WorkDropped, run_on_pool};
 use skald_model::{DiskId, ErrorKind, Generation, chain};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -348,8 +348,10 @@ impl Inner {
         }
         let waiting = CancelGuard::default();
         let options = WriterOptions::quick(version);
-        let join = waiting.join(join::sources(batch, &files), join::info(batch, name), options, KeepAll);
-        let (joined, _) = run_on_pool(self.parts.seams.cpu.as_ref(), join).await.map_err(|WorkDropped| UploadError::Stopped)?;
+        let sources = join::sources(batch, &files, &waiting);
+        let info = join::info(batch, name);
+        let join = move || join::run(&sources, info, options);
+        let joined = run_on_pool(self.parts.seams.cpu.as_ref(), join).await.map_err(|WorkDropped| UploadError::Stopped)?;
         let joined = joined.inspect_err(|error| {
             if let JoinError::Damaged { name, .. } | JoinError::Foreign { name, .. } = error {
                 self.alone.lock().insert(name.clone());

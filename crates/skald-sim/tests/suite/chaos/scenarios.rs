@@ -210,7 +210,11 @@ fn a_compactor_stalls_before_its_manifest_and_another_takes_the_number() {
         }
         let folder = format!("{TENANT}/{}/manifest/", Day::of(cluster.clock.now()));
         cluster.bucket.inject(Fault::Hang.once().inside(&folder));
-        ["slow", "fast"].iter().for_each(|name| cluster.compactor(name).start());
+        for compactor in ["slow", "fast"].map(|name| cluster.compactor(name)) {
+            // So each takes all the work.
+            compactor.cut_off_etcd(true);
+            compactor.start();
+        }
         cluster.sleep(SETTLES).await;
         let first = async || {
             let meta = cluster.bucket.list(&folder).await.expect("the bucket works").remove(0);

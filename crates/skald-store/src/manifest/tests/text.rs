@@ -12,6 +12,7 @@ fn full() -> Manifest {
         index: named(&[index(3)]),
         absorbed: vec![incoming(4), joined, merged(5)],
         removed: Vec::new(),
+        merged: BTreeMap::new(),
         rows: BTreeMap::from([(merged(2), rows)]),
     };
     Manifest { number: 8, previous: 7, writer: writer(0xabc), content }
@@ -33,6 +34,16 @@ fn a_manifest_reads_as_it_was_written() {
          [{\"disk\":\"00000000000000000000000000000007\",\"class\":\"default\",\"parts\":\"4-0 5-0+9-1~2\"},\
          \"merged/00000000000000000000000000000005-default\"]}\n"
     );
+}
+
+#[test]
+fn the_merged_times_of_an_object_are_a_field_of_version_2() {
+    let mut manifest = full();
+    manifest.content.merged.insert(incoming(1), vec![skald_model::TimeRange::new(Timestamp(4), Timestamp(6))]);
+    let bytes = manifest.encode(&table()).expect("it is small");
+    let text = String::from_utf8_lossy(&bytes);
+    assert!(text.starts_with("skald manifest 2 ") && text.contains(r#"-default","size":3,"merged":[[4,6]]}"#), "{text}");
+    assert_eq!(Manifest::parse(&table(), 8, &bytes), Ok(manifest));
 }
 
 #[test]
