@@ -324,8 +324,8 @@ settings! {
         /// Cache for per-object results of metric queries; 0 disables it. Default: a twentieth of `memory_limit`, at most 1GB. Larger
         /// speeds up more dashboards and longer ranges.
         pub result_cache_size: ByteSize,
-        /// In a cluster, a metric query that decodes at least this many bytes of an object delegates it to the querier that caches it.
-        /// Lower distributes more queries, but makes more calls.
+        /// In a cluster, a query hands windows of time with at least this many stored bytes to other queriers.
+        /// Lower shares more queries, but makes more calls.
         pub fragment_min_size: ByteSize,
     }
 }

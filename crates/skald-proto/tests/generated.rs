@@ -6,7 +6,7 @@ use std::{env, fs};
 /// Pushes are read in place: their services have no generated code.
 const PUSHES: [&str; 2] = ["logproto/pusher.proto", "loki/v1/push.proto"];
 /// What our own processes say to each other, with clients and servers.
-const SERVICES: [&str; 3] = ["skald/v1/frame.proto", "skald/v1/ingester.proto", "skald/v1/fragment.proto"];
+const SERVICES: [&str; 3] = ["skald/v1/frame.proto", "skald/v1/ingester.proto", "skald/v1/share.proto"];
 
 #[test]
 fn generated_code_is_that_of_the_proto_files() {

@@ -26,7 +26,7 @@ pub use metrics::Metrics;
 pub use queries::answer::{Answer, AnswerData};
 pub use queries::patterns::{Pattern, Patterns, PatternsRequest, Shown};
 pub use queries::querier::{Querier, QuerierDependencies};
-pub use queries::spread::{Peer, Peers};
+pub use queries::sharing::{Peer, Peers};
 pub use queries::survey::index_stats::IndexStats;
 pub use queries::survey::volume::{AggregateBy, VolumeRequest};
 pub use request::budget::BudgetError;

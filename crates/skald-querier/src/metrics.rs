@@ -8,6 +8,7 @@ use prometheus_client::registry::Registry;
 #[derive(Clone)]
 pub struct Metrics {
     pub(crate) queue_len: Lengths,
+    pub(crate) share_queue_len: Lengths,
     pub(crate) queue_seconds: Histogram,
     pub(crate) queries: Family<EndedQuery, Counter>,
     pub(crate) seconds: Family<OfKind, Histogram, fn() -> Histogram>,
@@ -57,6 +58,7 @@ impl Metrics {
         let seconds = || Histogram::new(exponential_buckets(0.000_5, 2.0, 18));
         let metrics = Metrics {
             queue_len: Lengths::default(),
+            share_queue_len: Lengths::default(),
             queue_seconds: seconds(),
             queries: Family::default(),
             seconds: Family::new_with_constructor(seconds),
@@ -80,6 +82,7 @@ impl Metrics {
         };
         let registry = registry.sub_registry_with_prefix("querier");
         registry.register("queue_length", "Queries that wait for their turn, of tenants with any", metrics.queue_len.clone());
+        registry.register("share_queue_length", "Shares of other queriers that wait for their turn", metrics.share_queue_len.clone());
         registry.register("queue_seconds", "Time that queries wait for their turn", metrics.queue_seconds.clone());
         registry.register(
             "queries",
@@ -97,10 +100,10 @@ impl Metrics {
         registry.register("processed_lines", "Entries looked at or counted", metrics.lines.clone());
         registry.register("processed_bytes", "Bytes of lines looked at or counted", metrics.bytes.clone());
         registry.register("blocks_skipped", "Blocks that a filter ruled out", metrics.blocks_skipped.clone());
-        registry.register("fragments_spread", "Fragments that other queriers counted for this one", metrics.fragments_spread.clone());
+        registry.register("fragments_spread", "Shares of queries that other queriers read for this one", metrics.fragments_spread.clone());
         registry.register(
             "fragments_taken_back",
-            "Fragments that were counted here because another querier failed",
+            "Shares that were read here because another querier failed or was slow",
             metrics.fragments_taken_back.clone(),
         );
         registry.register("incomplete_answers", "Answers with a warning that something is missing", metrics.incomplete.clone());

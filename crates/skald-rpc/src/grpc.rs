@@ -7,15 +7,15 @@ mod channel;
 mod client;
 mod copies;
 mod errors;
-mod fragments;
 mod rows;
 mod server;
+mod shares;
 mod values;
 
 pub use channel::{Dialer, InvalidAddress};
 pub use client::{CallSettings, IngesterClient};
-pub use fragments::{FragmentClient, fragment_routes};
 pub use server::ingester_routes;
+pub use shares::{ShareClient, share_routes};
 
 /// The protocol version we serve, and the minimum version that our requests need.
 const VERSION: u64 = 3;

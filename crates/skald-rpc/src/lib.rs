@@ -1,7 +1,6 @@
 //! Communication between services: the service traits, their gRPC transport, and the mapping from error kinds to status codes.
 
 mod copies;
-mod fragment;
 mod frame;
 mod grpc;
 mod ingester;
@@ -9,15 +8,15 @@ mod listing;
 mod log_marks;
 mod querier;
 mod replies;
+mod share;
 mod status;
 mod tail;
 mod trace;
 mod view;
 
 pub use copies::{ChunkId, Copies, Replication, Tallies, Tally, WithheldChunk};
-pub use fragment::{CountedFragment, Fragment, FragmentCounter, FragmentError, FragmentQuery, FragmentRun};
 pub use frame::Frame;
-pub use grpc::{CallSettings, Dialer, FragmentClient, IngesterClient, InvalidAddress, fragment_routes, ingester_routes};
+pub use grpc::{CallSettings, Dialer, IngesterClient, InvalidAddress, ShareClient, ingester_routes, share_routes};
 pub use ingester::{
     Coverage, Durability, FlushedObject, Ingester, Placement, PushBatch, PushError, ReadFailure, Refusal, SelectError, SelectRequest,
     Selected, SelectedRows,
@@ -26,6 +25,7 @@ pub use listing::Listing;
 pub use log_marks::LogMarks;
 pub use querier::{Querier, QueryFailure, Sample, TaggedQuery};
 pub use replies::{Replies, Reply, ReplyOutcome};
+pub use share::{EncodedShare, EvaluatedShare, ShareError, ShareEvaluator};
 pub use status::{grpc_code, http_status};
 pub use tail::{MISSED_NAMED_MAX, MissedEntries, TailBatch, TailError, TailMark, TailRequest, TailStream};
 pub use trace::put_trace;

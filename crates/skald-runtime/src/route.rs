@@ -154,6 +154,6 @@ table! {
         GRPC_OTLP_PUSH:        Tenant(Write),         Push,   POST        ["/opentelemetry.proto.collector.logs.v1.LogsService/Export"];
         HEALTH:                Nothing,               Status, POST        ["/grpc.health.v1.Health/{*rest}"];
         INGESTER_CALLS:        Member,                Status, POST        ["/skald.v1.Ingester/{*call}"];
-        FRAGMENT_CALLS:        Member,                Status, POST        ["/skald.v1.Fragments/{*call}"];
+        SHARE_CALLS:           Member,                Status, POST        ["/skald.v1.Shares/{*call}"];
     }
 }

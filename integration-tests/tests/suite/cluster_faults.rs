@@ -124,13 +124,15 @@ fn an_ingester_that_is_told_to_leave_stores_all_and_a_lost_disk_is_told_of() {
 }
 
 #[test]
-fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies() {
+fn queriers_share_queries_and_deletes_and_the_answer_stays_when_one_dies() {
     let settings = format!("auth_enabled: false\nquerier: {{fragment_min_size: 0, result_cache_size: 0}}\n{GENEROUS}{MAY_DELETE}");
     let Some(mut cluster) = Cluster::start(&settings) else { return };
-    let start = now_ns() - 1_000_000_000;
-    let lines: Vec<(i64, String)> = (0..100).map(|at| (start + at, format!("n={at} last={}", at % 10))).collect();
+    // The halves lie in two days, and so in two windows.
+    let start = now_ns() - 25 * 3_600_000_000_000;
+    let line = |at: i64| (start + at / 50 * 86_400_000_000_000 + at, format!("n={at} last={}", at % 10));
+    let lines: Vec<(i64, String)> = (0..100).map(line).collect();
     cluster.distributors[0].push("", &push_body(&[("job", "shared")], &lines));
-    let total = |querier: &Server| querier.total(r#"sum(sum_over_time({job="shared"} |= "last=7" | logfmt | unwrap n [1h]))"#);
+    let total = |querier: &Server| querier.total(r#"sum(sum_over_time({job="shared"} |= "last=7" | logfmt | unwrap n [2d]))"#);
     assert_eq!(total(&cluster.queriers[0]), 520.0);
     assert_eq!(cluster.queriers[0].metric("skald_querier_processed_lines_total"), 10.0, "ingesters send only what passes the line filter");
 
@@ -144,9 +146,9 @@ fn queriers_share_metric_queries_and_deletes_and_the_answer_stays_when_one_dies(
         let left: Vec<(i64, String)> = (0..lines.len()).filter(|n| !deleted.contains(n)).map(|n| lines[n].clone()).collect();
         assert_eq!(entries(&querier.select(r#"{job="shared"}"#, start, now_ns())), left);
     };
-    // Checks the queriers until one sends a fragment to the other, and returns the sender.
+    // Checks the queriers until one sends a share to the other, and returns the sender.
     let check_shared = |cluster: &Cluster, deleted: &[usize]| {
-        until("one querier hands the object to the other", || {
+        until("one querier hands a window to the other", || {
             cluster.queriers.iter().position(|querier| {
                 let before = querier.metric("skald_querier_fragments_spread_total");
                 check(querier, deleted);

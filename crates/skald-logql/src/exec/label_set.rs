@@ -1,10 +1,11 @@
+use serde::{Deserialize, Serialize};
 use skald_model::{Labels, label_text};
 use std::fmt;
 
 /// Labels of a result: sorted by name, each name once. Unlike a stream's labels a value may be empty.
 ///
 /// Orders pairwise by name, then value, a prefix first. Prints as `{a="1", b="2"}`.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct LabelSet(Vec<(String, String)>);
 
 impl LabelSet {

@@ -26,7 +26,7 @@ pub use filters::probe::Probe;
 pub use filters::selector::{Selector, Selectors};
 pub use filters::stream_policy::StreamPolicy;
 pub use label_set::LabelSet;
-pub use logs::arranger::{Arranger, Matches};
+pub use logs::arranger::{Arranger, Candidates, Matches};
 pub use logs::context::{ContextSearch, Surroundings};
 pub use logs::direction::Direction;
 pub use logs::log_result::{LogCollector, LogEntries, LogEntry, LogStream};

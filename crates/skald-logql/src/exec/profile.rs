@@ -1,5 +1,6 @@
 //! Per-stage pipeline profiling. Costs nothing when turned off.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
@@ -32,12 +33,20 @@ pub struct Profile {
     stages: Vec<StageProfile>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StageProfile {
     pub rows_in: u64,
     pub rows_out: u64,
     /// Time spent, including clock overhead.
     pub nanos: u64,
+}
+
+impl StageProfile {
+    pub fn add(&mut self, other: StageProfile) {
+        self.rows_in += other.rows_in;
+        self.rows_out += other.rows_out;
+        self.nanos += other.nanos;
+    }
 }
 
 impl Profile {
@@ -66,9 +75,7 @@ impl Profile {
         match (mine, other) {
             (Some(mine), Some(other)) => {
                 for (mine, other) in mine.stages.iter_mut().zip(other.stages) {
-                    mine.rows_in += other.rows_in;
-                    mine.rows_out += other.rows_out;
-                    mine.nanos += other.nanos;
+                    mine.add(other);
                 }
             }
             (mine @ None, other) => *mine = other,

@@ -15,6 +15,7 @@ mod tests;
 
 use crate::ast::Expr;
 use crate::exec::ProfileClock;
+use serde::{Deserialize, Serialize};
 use skald_model::{TimeRange, Timestamp};
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ pub use quick::is_quick;
 pub use rewrite::{Rewrite, Rewrites};
 
 /// A query's time range, limits and options.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Params {
     /// Inclusive start of a log query, or the first step of a metric query.
     pub start: Timestamp,
@@ -45,6 +46,7 @@ pub struct Params {
     /// What templates see as the current time.
     pub now: Timestamp,
     /// The clock for timing stages, if profiling is on.
+    #[serde(skip)]
     pub profile: Option<ProfileClock>,
     /// The enabled optimisations.
     pub rewrites: Rewrites,

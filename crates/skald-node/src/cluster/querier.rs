@@ -7,7 +7,7 @@ use skald_model::seam::{Clock, within};
 use skald_querier::{Peer, Peers, Querier};
 use skald_replicas::Replicas;
 use skald_ring::{Records, Ring};
-use skald_rpc::{FragmentClient, FragmentCounter, Ingester, ReadFailure, fragment_routes};
+use skald_rpc::{Ingester, ReadFailure, ShareClient, ShareEvaluator, share_routes};
 use skald_runtime::{ComponentStatus, Gate, Routes, Runtime, route};
 use skald_store::{Catalog, DataDir, ReadQueued, StoreError};
 use std::collections::HashMap;
@@ -71,11 +71,11 @@ pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fa
     let answering = QuerierProcess::begin(&runtime, records, BucketUse::Answering).await?;
     let QuerierProcess { site, joined, objects, querier, gate, .. } = &answering;
     let (ring, address, dialer) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, dialer(&runtime)?);
-    let connect = move |address: &str| Some(Arc::new(FragmentClient::connect_lazy(address, &dialer).ok()?) as Arc<dyn FragmentCounter>);
+    let connect = move |address: &str| Some(Arc::new(ShareClient::connect_lazy(address, &dialer).ok()?) as Arc<dyn ShareEvaluator>);
     let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), connect));
     let routes = querier
         .routes()
-        .service(&route::FRAGMENT_CALLS, fragment_routes(Arc::new(querier.clone())))
+        .service(&route::SHARE_CALLS, share_routes(Arc::new(querier.clone())))
         .merge(site.delete_routes(&objects.deletes, &querier))
         .merge(site.page_routes(&runtime)?)
         .merge(passing::routes(ring.clone(), runtime.http_calls()?.seams));
@@ -87,14 +87,14 @@ pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fa
 }
 
 /// The queriers that are alive. `own` is the address of this one; a connection is kept for as long as its querier is listed.
-pub fn querier_peers(ring: Ring, own: String, connect: impl Fn(&str) -> Option<Arc<dyn FragmentCounter>> + Send + Sync + 'static) -> Peers {
+pub fn querier_peers(ring: Ring, own: String, connect: impl Fn(&str) -> Option<Arc<dyn ShareEvaluator>> + Send + Sync + 'static) -> Peers {
     let known = parking_lot::Mutex::new(HashMap::new());
     Arc::new(move || {
         let (addresses, mut known) = (ring.querier_addresses(), known.lock());
         known.retain(|address, _| addresses.contains(address));
         let peer = |name: String| {
-            let counter = known.entry(name.clone()).or_insert_with(|| if name == own { None } else { connect(&name) }).clone();
-            Peer { name, counter }
+            let evaluator = known.entry(name.clone()).or_insert_with(|| if name == own { None } else { connect(&name) }).clone();
+            Peer { name, evaluator }
         };
         addresses.into_iter().map(peer).collect()
     })

@@ -825,72 +825,26 @@ pub mod ingester_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-/// Times are nanoseconds since 1970.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct CountRequest {
-    #[prost(string, repeated, tag = "1")]
-    pub tenants: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// LogQL, and what it was planned with.
-    #[prost(string, tag = "2")]
-    pub query: ::prost::alloc::string::String,
-    #[prost(sfixed64, tag = "3")]
-    pub start: i64,
-    #[prost(sfixed64, tag = "4")]
-    pub end: i64,
-    #[prost(uint64, optional, tag = "5")]
-    pub step: ::core::option::Option<u64>,
-    #[prost(sfixed64, tag = "6")]
-    pub now: i64,
-    #[prost(uint64, tag = "7")]
-    pub max_series: u64,
-    /// Number of the range aggregation in the query.
-    #[prost(uint32, tag = "8")]
-    pub leaf: u32,
-    /// Describes the caller's plan and its encoding of states. A querier whose own is another refuses the request.
-    #[prost(string, tag = "9")]
-    pub signature: ::prost::alloc::string::String,
-    /// Count in all windows that see these times, not only in the query's: the caller wants to cache the state.
-    #[prost(sfixed64, optional, tag = "10")]
-    pub first_time: ::core::option::Option<i64>,
-    #[prost(sfixed64, optional, tag = "11")]
-    pub last_time: ::core::option::Option<i64>,
-    #[prost(string, tag = "12")]
-    pub object: ::prost::alloc::string::String,
-    #[prost(uint64, tag = "13")]
-    pub object_size: u64,
-    #[prost(message, repeated, tag = "14")]
-    pub runs: ::prost::alloc::vec::Vec<FragmentRun>,
-}
-/// The rows of one stream in one block.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct FragmentRun {
-    #[prost(uint32, tag = "1")]
-    pub block: u32,
-    #[prost(uint32, tag = "2")]
-    pub stream: u32,
-    #[prost(message, optional, tag = "3")]
-    pub labels: ::core::option::Option<LabelSet>,
-    /// The rows that count, ascending; all where there is none.
-    #[prost(uint32, repeated, tag = "4")]
-    pub keep: ::prost::alloc::vec::Vec<u32>,
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EvaluateRequest {
+    /// Names the caller's release and its encoding of the other fields. A querier whose own is another refuses the request.
+    #[prost(string, tag = "1")]
+    pub encoding: ::prost::alloc::string::String,
+    /// The tenants and their stream policies, the query, and the windows.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub request: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CountResponse {
+pub struct EvaluateResponse {
+    /// Of the query's operator, over all entries of the windows.
     #[prost(bytes = "bytes", tag = "1")]
     pub state: ::prost::bytes::Bytes,
-    #[prost(uint64, tag = "2")]
-    pub blocks: u64,
-    #[prost(uint64, tag = "3")]
-    pub stored_bytes: u64,
-    #[prost(uint64, tag = "4")]
-    pub lines: u64,
-    #[prost(uint64, tag = "5")]
-    pub line_bytes: u64,
-    #[prost(uint64, tag = "6")]
-    pub matched_lines: u64,
+    /// Statistics of reading them.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub report: ::prost::bytes::Bytes,
 }
 /// Generated client implementations.
-pub mod fragments_client {
+pub mod shares_client {
     #![allow(
         unused_variables,
         dead_code,
@@ -901,10 +855,10 @@ pub mod fragments_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
-    pub struct FragmentsClient<T> {
+    pub struct SharesClient<T> {
         inner: tonic::client::Grpc<T>,
     }
-    impl<T> FragmentsClient<T>
+    impl<T> SharesClient<T>
     where
         T: tonic::client::GrpcService<tonic::body::Body>,
         T::Error: Into<StdError>,
@@ -922,7 +876,7 @@ pub mod fragments_client {
         pub fn with_interceptor<F>(
             inner: T,
             interceptor: F,
-        ) -> FragmentsClient<InterceptedService<T, F>>
+        ) -> SharesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
@@ -936,7 +890,7 @@ pub mod fragments_client {
                 http::Request<tonic::body::Body>,
             >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
-            FragmentsClient::new(InterceptedService::new(inner, interceptor))
+            SharesClient::new(InterceptedService::new(inner, interceptor))
         }
         /// Compress requests with the given encoding.
         ///
@@ -969,10 +923,13 @@ pub mod fragments_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        pub async fn count(
+        pub async fn evaluate(
             &mut self,
-            request: impl tonic::IntoRequest<super::CountRequest>,
-        ) -> std::result::Result<tonic::Response<super::CountResponse>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::EvaluateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EvaluateResponse>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
@@ -982,15 +939,15 @@ pub mod fragments_client {
                     )
                 })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/skald.v1.Fragments/Count");
+            let path = http::uri::PathAndQuery::from_static("/skald.v1.Shares/Evaluate");
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Fragments", "Count"));
+            req.extensions_mut().insert(GrpcMethod::new("skald.v1.Shares", "Evaluate"));
             self.inner.unary(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
-pub mod fragments_server {
+pub mod shares_server {
     #![allow(
         unused_variables,
         dead_code,
@@ -999,23 +956,26 @@ pub mod fragments_server {
         clippy::let_unit_value,
     )]
     use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with FragmentsServer.
+    /// Generated trait containing gRPC methods that should be implemented for use with SharesServer.
     #[async_trait]
-    pub trait Fragments: std::marker::Send + std::marker::Sync + 'static {
-        async fn count(
+    pub trait Shares: std::marker::Send + std::marker::Sync + 'static {
+        async fn evaluate(
             &self,
-            request: tonic::Request<super::CountRequest>,
-        ) -> std::result::Result<tonic::Response<super::CountResponse>, tonic::Status>;
+            request: tonic::Request<super::EvaluateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EvaluateResponse>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
-    pub struct FragmentsServer<T> {
+    pub struct SharesServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
         send_compression_encodings: EnabledCompressionEncodings,
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
-    impl<T> FragmentsServer<T> {
+    impl<T> SharesServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
         }
@@ -1066,9 +1026,9 @@ pub mod fragments_server {
             self
         }
     }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for FragmentsServer<T>
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for SharesServer<T>
     where
-        T: Fragments,
+        T: Shares,
         B: Body + std::marker::Send + 'static,
         B::Error: Into<StdError> + std::marker::Send + 'static,
     {
@@ -1083,23 +1043,23 @@ pub mod fragments_server {
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
             match req.uri().path() {
-                "/skald.v1.Fragments/Count" => {
+                "/skald.v1.Shares/Evaluate" => {
                     #[allow(non_camel_case_types)]
-                    struct CountSvc<T: Fragments>(pub Arc<T>);
-                    impl<T: Fragments> tonic::server::UnaryService<super::CountRequest>
-                    for CountSvc<T> {
-                        type Response = super::CountResponse;
+                    struct EvaluateSvc<T: Shares>(pub Arc<T>);
+                    impl<T: Shares> tonic::server::UnaryService<super::EvaluateRequest>
+                    for EvaluateSvc<T> {
+                        type Response = super::EvaluateResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::CountRequest>,
+                            request: tonic::Request<super::EvaluateRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as Fragments>::count(&inner, request).await
+                                <T as Shares>::evaluate(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -1110,7 +1070,7 @@ pub mod fragments_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = CountSvc(inner);
+                        let method = EvaluateSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -1148,7 +1108,7 @@ pub mod fragments_server {
             }
         }
     }
-    impl<T> Clone for FragmentsServer<T> {
+    impl<T> Clone for SharesServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
             Self {
@@ -1161,8 +1121,8 @@ pub mod fragments_server {
         }
     }
     /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "skald.v1.Fragments";
-    impl<T> tonic::server::NamedService for FragmentsServer<T> {
+    pub const SERVICE_NAME: &str = "skald.v1.Shares";
+    impl<T> tonic::server::NamedService for SharesServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -64,7 +64,7 @@ impl Share {
 }
 
 impl OpenBlock {
-    /// Decodes the times and the metadata that chooses rows. All rows start out as wanted, except duplicates of other sources.
+    /// Decodes the times and the metadata that chooses rows. All rows of the slice start out as wanted, except duplicates of other sources.
     pub(super) fn open(
         block: BlockRef,
         runs: Vec<UnitRun>,
@@ -77,7 +77,11 @@ impl OpenBlock {
         let columns =
             entry.columns.iter().filter(|column| reading.needs.columns.contains(&column.name) && reading.choice.sees(&column.name));
         let columns = columns.map(|column| decoder.column(entry, column, pages.get(&column.extent), None)).collect::<Result<_, _>>()?;
-        let wanted = runs.iter().map(|run| run.selection(&run.run.row_range())).collect();
+        let counted = |run: &UnitRun| {
+            let rows = run.run.row_range();
+            reading.confine(run.selection(&rows), &timestamps[rows], (run.run.min_time, run.run.max_time))
+        };
+        let wanted = runs.iter().map(counted).collect();
         Ok(OpenBlock {
             block,
             runs,

@@ -40,7 +40,7 @@ struct CacheableObject {
 }
 
 impl Counting {
-    /// Counts everything that needs no reads and removes it from `sources`. `before` has the counts of other days.
+    /// Counts everything that needs no reads and removes it from `sources`. `before` has the counts of other batches.
     pub(crate) fn begin(
         leaf: Arc<RangeLeaf>,
         before: LeafState,
@@ -80,15 +80,6 @@ impl Counting {
         parts.iter().zip(states.parts).for_each(|(part, state)| *part.counted.lock() = Some(state));
         let by_object = parts.iter().enumerate().map(|(number, part)| (part.object.id(), number)).collect();
         Ok((Counting { leaf, cache, rest: Mutex::new(Some(states.rest)), parts, by_object }, sources, stats))
-    }
-
-    pub(crate) fn leaf(&self) -> &Arc<RangeLeaf> {
-        &self.leaf
-    }
-
-    /// The times of the first and last row of a part.
-    pub(crate) fn times_of(&self, part: usize) -> (Timestamp, Timestamp) {
-        (self.parts[part].min, self.parts[part].max)
     }
 
     /// Memory used by the counts obtained without reading.
@@ -202,7 +193,7 @@ impl DirectoryCount {
 
     /// Counts the pieces and runs that the directory alone can answer. The others stay in `sources` to be read.
     fn count(&mut self, leaf: &RangeLeaf, sources: &mut Sources, stats: &mut QueryStats, work: &Work) -> Result<(), QueryError> {
-        let (Sources { objects, streams, .. }, needs) = (sources, leaf.needs());
+        let (Sources { objects, streams, slice, .. }, needs) = (sources, leaf.needs());
         let (by_directory, needs_levels) = (needs.lines != LineNeed::Bytes, needs.columns.contains(Level::METADATA_NAME));
         let columns: Vec<_> =
             objects.iter().map(|open| if by_directory { needed_columns(open, &needs.columns) } else { Vec::new() }).collect();
@@ -212,7 +203,8 @@ impl DirectoryCount {
             by_directory.then(|| (RunCounts { rows, line_bytes, min, max, levels }, &columns[object][..]))
         };
         let of_run = |run: &RunSource| {
-            let (block, entry) = run.location.entries(objects).filter(|_| by_directory && run.keep.is_none())?;
+            let is_whole = run.keep.is_none() && slice.is_none_or(|slice| slice.covers(run.min, run.max));
+            let (block, entry) = run.location.entries(objects).filter(|_| by_directory && is_whole)?;
             let (rows, line_bytes, levels) =
                 (run.rows.into(), run.line_bytes.into(), std::array::from_fn(|level| entry.levels[level].into()));
             Some((RunCounts { rows, line_bytes, min: run.min, max: run.max, levels }, &block.columns[..]))

@@ -188,7 +188,8 @@ impl<E: Evaluation> Shared<E> {
                 _ if self.is_settled(min, max) => {}
                 (Unit::Memory { labels, rows, order, keep }, _) => {
                     let _timer = self.work.time(Step::Evaluate);
-                    let found = self.with_state(None, |state, _| state.add(&Batch::new(&labels, &rows), &selection(keep), order))?;
+                    let counted = self.reading.confine(selection(keep), rows.timestamps(), (min, max));
+                    let found = self.with_state(None, |state, _| state.add(&Batch::new(&labels, &rows), &counted, order))?;
                     stats.memory_lines += found.rows;
                     stats.memory_bytes += found.line_bytes;
                     stats.post_filter_lines += found.matched;

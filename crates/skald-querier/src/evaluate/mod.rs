@@ -15,7 +15,8 @@ pub(crate) mod thin;
 use crate::request::budget::MemoryReservation;
 use crate::request::stats::QueryStats;
 use crate::sources::Sources;
-use skald_logql::exec::{Pipeline, Probe, Reduction, RequiredColumns, RowChoice};
+use skald_logql::exec::{Pipeline, Probe, Reduction, RequiredColumns, RowChoice, Selection};
+use skald_model::{TimeRange, Timestamp};
 
 /// The stats and warnings of an evaluation.
 #[derive(Default)]
@@ -34,6 +35,8 @@ pub(crate) struct Reading {
     pub(crate) reduction: Reduction,
     pub(crate) choice: RowChoice,
     pub(crate) laziness: Laziness,
+    /// See [`Sources::slice`].
+    pub(crate) slice: Option<TimeRange>,
 }
 
 impl Reading {
@@ -44,6 +47,15 @@ impl Reading {
             reduction: pipeline.reduction().clone(),
             choice: pipeline.row_choice(),
             laziness,
+            slice: None,
+        }
+    }
+
+    /// Narrows the `selection` of a run to the slice. The run has these `timestamps`, from `min` to `max`.
+    fn confine(&self, selection: Selection, timestamps: &[i64], (min, max): (Timestamp, Timestamp)) -> Selection {
+        match self.slice.filter(|slice| !slice.covers(min, max)) {
+            Some(slice) => selection.filter(timestamps.len(), |row| slice.contains(Timestamp(timestamps[row]))),
+            None => selection,
         }
     }
 }

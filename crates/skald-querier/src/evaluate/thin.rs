@@ -4,35 +4,34 @@
 //! time, only one number per entry is buffered.
 
 use crate::evaluate::operator::Operator;
-use crate::evaluate::{Laziness, Outcome, Reading};
+use crate::evaluate::{Outcome, Reading};
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
 use crate::sources::unit::Unit;
-use skald_logql::exec::{Batch, EvalError, Selection, Stats, Thinning, TimeCollector};
+use skald_logql::exec::{Batch, EvalError, Selection, Stats, Thinner, Thinning, TimeCollector};
 use skald_logql::plan::Direction;
-use skald_model::Timestamp;
 use std::sync::Arc;
 
 /// Blocks and chunks that are read in the first round.
 const FIRST_ROUND: usize = 16;
 
-/// Picks timestamps from `units`, which must be in query order.
+/// Picks timestamps from the `units` of a batch, which must be in query order. `thinner` has those of the batches before.
 pub(crate) async fn thin(
     reader: &Reader,
     thinning: &Arc<Thinning>,
+    mut thinner: Thinner,
     units: &[Unit],
+    reading: &Reading,
     direction: Direction,
-) -> Result<(Vec<Timestamp>, Outcome), QueryError> {
-    let (mut thinner, mut all) = (thinning.thinner(), Outcome::default());
+) -> Result<(Thinner, Outcome), QueryError> {
+    let mut all = Outcome::default();
     let mut held = reader.work.budget().hold_nothing();
     let (mut rest, mut round) = (units, FIRST_ROUND);
     while !rest.is_empty() && !thinner.is_full() {
         let (now, later) = rest.split_at(round.min(rest.len()));
         (rest, round) = (later, round * 2);
-        let pipeline = thinning.pipeline();
-        let reading = Reading::of(pipeline, Laziness::Whole);
         let (of_states, empty) = (thinning.clone(), Times(thinning.collector()));
-        let (found, outcome) = reader.evaluate(now.to_vec(), reading, move || Times(of_states.collector())).await?;
+        let (found, outcome) = reader.evaluate(now.to_vec(), reading.clone(), move || Times(of_states.collector())).await?;
         all.warnings.extend(outcome.warnings);
         all.stats.add(&outcome.stats);
         let next = later.first().map(|unit| match (direction, unit.time_span()) {
@@ -47,7 +46,7 @@ pub(crate) async fn thin(
         thinner = reader.work.on_pool(choose).await?;
         held.resize(thinner.heap_bytes() as u64)?;
     }
-    Ok((thinner.finish(), all))
+    Ok((thinner, all))
 }
 
 struct Times(TimeCollector);

@@ -41,7 +41,7 @@ fn millis(time: Duration) -> f64 {
 }
 
 fn times(times: &Times) -> Value {
-    Value::Object(times.iter().map(|(step, spent)| ((*step).to_owned(), json!(millis(*spent)))).collect())
+    Value::Object(times.iter().map(|(step, spent)| (step.to_string(), json!(millis(*spent)))).collect())
 }
 
 fn operator(operator: &Operator, leaves: &[LeafProfile]) -> Value {

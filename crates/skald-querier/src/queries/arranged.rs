@@ -3,20 +3,26 @@
 use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
-use crate::queries::log::{BYTES_PER_STEP, in_order, merged};
+use crate::queries::log::BYTES_PER_STEP;
 use crate::queries::querier::Querier;
+use crate::queries::scan::{Scanned, in_order, merged};
+use crate::queries::sharing::{self, Job, QueryText, Share, Task};
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use crate::sources::unit::Unit;
+use async_trait::async_trait;
 use skald_logql::exec::{Arranger, Batch, ContextSearch, EvalError, Matches, NeighbourCollector, Selection, Stats, Surroundings};
 use skald_logql::plan::{ArrangedPlan, Direction};
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 
+#[derive(Clone)]
+pub(super) struct BestEntriesJob(pub(super) Arc<ArrangedPlan>);
+
 /// The operator that chooses the matches.
-struct BestEntries {
+pub(super) struct BestEntries {
     arranger: Arranger,
     is_backward: bool,
 }
@@ -25,13 +31,10 @@ struct BestEntries {
 struct Neighbours(NeighbourCollector);
 
 impl Querier {
-    pub(crate) async fn arranged(&self, caller: &Caller, plan: Arc<ArrangedPlan>) -> Result<Answer, QueryError> {
+    pub(crate) async fn arranged(&self, caller: &Caller, query: &QueryText, plan: Arc<ArrangedPlan>) -> Result<Answer, QueryError> {
         let (work, profiler) = (caller.work(), caller.work().profiler());
         profiler.iter().for_each(|profiler| profiler.begin_leaf());
-        let (of_states, is_backward) = (plan.clone(), plan.matches().direction() == Direction::Backward);
-        let new_state = move || BestEntries { arranger: of_states.arranger(), is_backward };
-        let (best, mut warnings, mut stats) = self.read_log(caller, plan.matches().clone(), new_state).await?;
-        profiler.iter().for_each(|profiler| profiler.end_leaf(&stats, &QueryStats::default(), best.arranger.profile()));
+        let (best, mut warnings, mut stats) = self.run(caller, query, BestEntriesJob(plan.clone())).await?.keep(work);
         let matches = work.steps(best.heap_bytes() / BYTES_PER_STEP, move || Ok(best.finish())).await?;
         let entries = match plan.context() {
             None => matches.into_entries(),
@@ -106,6 +109,47 @@ fn near_matches(mut units: Vec<Unit>, surroundings: &Surroundings) -> Vec<Unit> 
         }
     });
     units
+}
+
+#[async_trait]
+impl Job for BestEntriesJob {
+    type State = BestEntries;
+
+    fn task(&self) -> Task {
+        Task::BestEntries
+    }
+
+    fn range(&self) -> TimeRange {
+        self.0.matches().range()
+    }
+
+    fn stops_early(&self) -> Option<Direction> {
+        let plan = self.0.matches();
+        plan.stops_at_limit().then(|| plan.direction())
+    }
+
+    fn empty(&self) -> BestEntries {
+        BestEntries { arranger: self.0.arranger(), is_backward: self.0.matches().direction() == Direction::Backward }
+    }
+
+    async fn read(&self, querier: &Querier, caller: &Caller, share: &Share) -> Result<Scanned<BestEntries>, QueryError> {
+        let job = self.clone();
+        let scanned = querier.read_share(caller, self.0.matches(), share, move || job.empty()).await?;
+        if let Some(profiler) = caller.work().profiler() {
+            profiler.end_leaf(&scanned.stats, &QueryStats::default(), scanned.state.arranger.profile());
+        }
+        Ok(scanned)
+    }
+
+    fn encode(state: BestEntries) -> Option<Vec<u8>> {
+        sharing::encode(&state.arranger.into_candidates())
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Option<BestEntries> {
+        let mut state = self.empty();
+        state.arranger.add_candidates(sharing::decode(bytes)?);
+        Some(state)
+    }
 }
 
 impl Operator for BestEntries {

@@ -7,7 +7,7 @@ use skald_model::Timestamp;
 use std::sync::Arc;
 
 pub(super) struct FirstEntries {
-    collector: LogCollector,
+    pub(super) collector: LogCollector,
     forward: bool,
 }
 

@@ -1,27 +1,32 @@
 //! Metric queries.
 
-use crate::evaluate::counting::Counting;
+use crate::evaluate::counting::{Counting, MetricState};
 use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::querier::Querier;
-use crate::queries::scan::Scan;
-use crate::queries::spread::Spread;
-use crate::request::budget::MemoryReservation;
+use crate::queries::scan::{Scan, Scanned};
+use crate::queries::sharing::{Job, QueryText, Share, Task};
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::request::stats::QueryStats;
-use crate::sources::Sources;
 use crate::sources::cache::LeafCache;
 use crate::sources::unit::units;
+use async_trait::async_trait;
 use skald_logql::exec::{LeafState, MetricResult, RangeLeaf};
 use skald_logql::plan::{Direction, MetricPlan};
-use skald_rpc::FragmentQuery;
+use skald_model::TimeRange;
 use std::sync::Arc;
 
 /// State bytes processed per step. Less than the size of one series.
 const BYTES_PER_STEP: usize = 32;
+
+/// Counts one range aggregation of a query.
+pub(super) struct LeafJob {
+    pub(super) leaf: Arc<RangeLeaf>,
+    pub(super) number: usize,
+}
 
 impl Querier {
     /// `counted` holds any precomputed state for each leaf. If `query` is given, other queriers may share the work.
@@ -30,7 +35,7 @@ impl Querier {
         caller: &Caller,
         plan: MetricPlan,
         counted: Vec<Option<LeafState>>,
-        query: Option<&FragmentQuery>,
+        query: Option<&QueryText>,
     ) -> Result<Answer, QueryError> {
         let (mut states, mut warnings, mut stats) = (Vec::new(), Vec::new(), QueryStats::default());
         let mut counted = counted.into_iter();
@@ -39,7 +44,13 @@ impl Querier {
                 states.push(state);
                 continue;
             }
-            let (state, of_leaf, leaf_stats) = self.leaf(caller, leaf, query.map(|query| (query, number))).await?;
+            caller.work().profiler().iter().for_each(|profiler| profiler.begin_leaf());
+            let job = LeafJob { leaf: leaf.clone(), number };
+            let scanned = match query {
+                Some(query) => self.run(caller, query, job).await?,
+                None => job.read(self, caller, &Share::whole()).await?,
+            };
+            let (MetricState(state), of_leaf, leaf_stats) = scanned.keep(caller.work());
             states.push(state);
             stats.add(&leaf_stats);
             warnings.extend(of_leaf);
@@ -64,39 +75,20 @@ impl Querier {
         Ok(Answer { data: AnswerData::Metric(result), warnings, stats })
     }
 
-    async fn leaf(
-        &self,
-        caller: &Caller,
-        leaf: &Arc<RangeLeaf>,
-        origin: Option<(&FragmentQuery, u32)>,
-    ) -> Result<(LeafState, Vec<String>, QueryStats), QueryError> {
-        let work = caller.work();
-        work.profiler().iter().for_each(|profiler| profiler.begin_leaf());
-        // Newest first, to let go of the chunks in memory soon.
-        let mut scan = self.scan(caller, leaf.clone(), leaf.fetch(), Direction::Backward).await?;
-        let mut counted = self.cached_days(caller, leaf, &mut scan).await?;
-        loop {
-            let sources = scan.next().await?;
-            counted = self.count(caller, leaf, origin, sources, counted).await?;
-            if scan.left().is_none() {
-                break;
-            }
-        }
-        let Counted { state, held, warnings, stats, unread } = counted;
-        work.keep(held);
-        work.profiler().iter().for_each(|profiler| profiler.end_leaf(&stats, &unread, state.profile()));
-        Ok((state, warnings, stats))
-    }
-
     fn leaf_cache(&self, caller: &Caller, leaf: &RangeLeaf) -> Option<LeafCache> {
         LeafCache::of(self.cache(), &self.reader(caller).catalog, caller, leaf)
     }
 
-    /// Counts the days that are wholly in the result cache, and removes them from `scan`.
-    async fn cached_days(&self, caller: &Caller, leaf: &Arc<RangeLeaf>, scan: &mut Scan<'_>) -> Result<Counted, QueryError> {
+    /// Counts the windows that are wholly in the result cache, and removes them from `scan`.
+    async fn cached_windows(
+        &self,
+        caller: &Caller,
+        leaf: &Arc<RangeLeaf>,
+        scan: &mut Scan<'_>,
+    ) -> Result<Scanned<MetricState>, QueryError> {
         let (mut parts, mut stats) = (Vec::new(), QueryStats::default());
         if let Some(cache) = self.leaf_cache(caller, leaf) {
-            scan.skip(|day| cache.look_up_day(day, &mut stats.cache).map(|of_day| parts.extend(of_day)).is_some());
+            scan.skip(|window| cache.look_up_window(window, &mut stats.cache).map(|states| parts.extend(states)).is_some());
         }
         let (mut state, work) = (LeafState::new(leaf.clone()), caller.work().clone());
         let steps = stats.cache.received_bytes as usize / BYTES_PER_STEP;
@@ -107,21 +99,22 @@ impl Querier {
                 state.add_partial(&part)?;
                 held.resize(state.heap_bytes() as u64)?;
             }
-            Ok(Counted { state, held, warnings: Vec::new(), stats, unread: QueryStats::default() })
+            Ok(Scanned { state: MetricState(state), held, warnings: Default::default(), stats, bytes_read: 0 })
         };
         caller.work().steps(steps, add).await
     }
 
-    /// Adds one batch of sources.
+    /// Adds the next batch. `unread` gets the part of its stats that came from directories or the cache.
     async fn count(
         &self,
         caller: &Caller,
         leaf: &Arc<RangeLeaf>,
-        origin: Option<(&FragmentQuery, u32)>,
-        sources: Sources,
-        before: Counted,
-    ) -> Result<Counted, QueryError> {
-        let Counted { state, held, mut warnings, mut stats, mut unread } = before;
+        scan: &mut Scan<'_>,
+        before: Scanned<MetricState>,
+        unread: &mut QueryStats,
+    ) -> Result<Scanned<MetricState>, QueryError> {
+        let Scanned { state: MetricState(state), held, mut warnings, mut stats, mut bytes_read } = before;
+        let sources = scan.next().await?;
         let (of_leaf, cache, work) = (leaf.clone(), self.leaf_cache(caller, leaf), caller.work().clone());
         let steps = sources.steps;
         let begin = move || {
@@ -134,9 +127,13 @@ impl Querier {
             Ok((counting, sources, units, stats))
         };
         let (counting, sources, units, counted) = caller.work().steps(steps, begin).await?;
-        let reading = Reading::of(leaf.pipeline(), Laziness::Whole);
+        unread.add(&counted);
+        let reader = self.reader(caller);
+        let reading = Reading { slice: sources.slice, ..Reading::of(leaf.pipeline(), Laziness::Whole) };
+        let (units, outcome) = reader.skip(units, &reading);
+        bytes_read += scan.charge(&units, &reading).await?;
         let counting = Arc::new(counting);
-        let (states, outcome) = Spread { querier: self, caller, origin, counting: &counting }.read(units, reading).await?;
+        let (states, outcome) = reader.read(units, reading, counting.clone(), outcome).await?;
         let bytes = counting.heap_bytes() as usize + states.iter().map(Operator::heap_bytes).sum::<usize>();
         let work = caller.work().clone();
         let finish = move || {
@@ -147,20 +144,50 @@ impl Querier {
             stats.add(&more_stats);
             stats.add(&counted);
             stats.cache.add(&kept);
-            unread.add(&counted);
-            Ok(Counted { held: work.budget().hold(state.heap_bytes() as u64)?, state, warnings, stats, unread })
+            Ok(Scanned { warnings, stats, bytes_read, ..Scanned::new(MetricState(state), &work)? })
         };
         caller.work().steps(bytes / BYTES_PER_STEP, finish).await
     }
 }
 
-/// A leaf's result over the days so far.
-struct Counted {
-    state: LeafState,
-    /// Memory of the state.
-    held: MemoryReservation,
-    warnings: Vec<String>,
-    stats: QueryStats,
-    /// The part of `stats` that came from directories or the cache.
-    unread: QueryStats,
+#[async_trait]
+impl Job for LeafJob {
+    type State = MetricState;
+
+    fn task(&self) -> Task {
+        Task::Leaf(self.number)
+    }
+
+    fn range(&self) -> TimeRange {
+        self.leaf.fetch()
+    }
+
+    fn empty(&self) -> MetricState {
+        MetricState(LeafState::new(self.leaf.clone()))
+    }
+
+    async fn read(&self, querier: &Querier, caller: &Caller, share: &Share) -> Result<Scanned<MetricState>, QueryError> {
+        // Newest first, to let go of the chunks in memory soon.
+        let mut scan = querier.scan(caller, self.leaf.clone(), self.range(), Direction::Backward, share).await?;
+        let mut counted = querier.cached_windows(caller, &self.leaf, &mut scan).await?;
+        let mut unread = QueryStats::default();
+        loop {
+            counted = querier.count(caller, &self.leaf, &mut scan, counted, &mut unread).await?;
+            if scan.left().is_none() {
+                break;
+            }
+        }
+        if let Some(profiler) = caller.work().profiler() {
+            profiler.end_leaf(&counted.stats, &unread, counted.state.0.profile());
+        }
+        Ok(counted)
+    }
+
+    fn encode(state: MetricState) -> Option<Vec<u8>> {
+        state.0.encode()
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Option<MetricState> {
+        self.empty().0.with_encoded(bytes).map(MetricState)
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::metrics::Metrics;
 use crate::queries::export::Exports;
-use crate::queries::spread::{FRAGMENTS_AT_ONCE, Peer, Peers};
+use crate::queries::sharing::{Peer, Peers};
 use crate::queries::tail::Tails;
 use crate::request::budget::{Budget, MemoryPool};
 use crate::request::caller::{Caller, QueryTags};
@@ -24,7 +24,6 @@ use skald_rpc::Ingester;
 use skald_store::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// Queued queries may use the memory limit of running queries divided by this.
 const WAITING_SHARE: u64 = 4;
@@ -60,8 +59,8 @@ struct Inner {
     spawner: Arc<dyn Spawner>,
     config: Arc<Config>,
     queue: Queue,
-    /// Limits how many fragments are evaluated concurrently for other queriers.
-    fragment_places: Semaphore,
+    /// For the shares of other queriers. In one queue with queries, two queriers could wait for each other.
+    share_queue: Queue,
     tails: Tails,
     exports: Exports,
     cache: Arc<ResultCache>,
@@ -91,7 +90,7 @@ impl Querier {
             spawner: seams.spawner,
             tails: Tails::new(config.server.http_listen_conn_limit, metrics.tail_active.clone()),
             exports: Exports::new(&config),
-            fragment_places: Semaphore::new(of_querier.max_concurrent.saturating_mul(FRAGMENTS_AT_ONCE).min(Semaphore::MAX_PERMITS)),
+            share_queue: Queue::new(bounds, metrics.share_queue_len.clone()),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.cache_bytes().results, metrics.clone())),
             overlaps: Arc::new(OverlapCache::new(config.cache_bytes().overlaps, metrics.overlap_cache_bytes.clone())),
@@ -106,7 +105,7 @@ impl Querier {
         Querier { rewrites, ..self.clone() }
     }
 
-    /// Returns a querier that shares large metric queries with `peers`. Results are the same.
+    /// Returns a querier that shares large queries with `peers`. Results are the same.
     pub fn with_peers(&self, peers: Peers) -> Self {
         Querier { peers, ..self.clone() }
     }
@@ -115,8 +114,8 @@ impl Querier {
         (self.peers)()
     }
 
-    pub(crate) fn fragment_places(&self) -> &Semaphore {
-        &self.inner.fragment_places
+    pub(crate) fn share_queue(&self) -> &Queue {
+        &self.inner.share_queue
     }
 
     pub(crate) fn rewrites(&self) -> Rewrites {

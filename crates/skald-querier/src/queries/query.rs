@@ -2,6 +2,7 @@
 
 use crate::queries::answer::Answer;
 use crate::queries::querier::Querier;
+use crate::queries::sharing::QueryText;
 use crate::request::caller::Caller;
 use crate::request::checks;
 use crate::request::error::QueryError;
@@ -10,7 +11,6 @@ use crate::request::stats::QueryStats;
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites, is_quick, plan};
 use skald_model::Timestamp;
-use skald_rpc::FragmentQuery;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -89,11 +89,10 @@ impl Querier {
     }
 
     async fn answer(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Answer, QueryError> {
-        let PlanParams { start, end, step, now, max_series, .. } = *params;
-        let query = FragmentQuery { text: text.to_owned(), start, end, step, now, max_series: max_series as u64 };
+        let query = QueryText { text: text.to_owned(), params: params.clone() };
         match self.plan(caller, text, params).await? {
-            Plan::Log(plan) => self.log(caller, Arc::new(plan)).await,
-            Plan::Arranged(plan) => self.arranged(caller, Arc::new(plan)).await,
+            Plan::Log(plan) => self.log(caller, &query, Arc::new(plan)).await,
+            Plan::Arranged(plan) => self.arranged(caller, &query, Arc::new(plan)).await,
             Plan::Metric(plan) => self.metric(caller, plan, Vec::new(), Some(&query)).await,
         }
     }

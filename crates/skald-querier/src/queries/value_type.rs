@@ -1,8 +1,9 @@
 //! The type of a field's values.
 
+use serde::{Deserialize, Serialize};
 use skald_logql::units::{parse_float, parse_go_duration, parse_size};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) enum ValueType {
     Int,
     Float,

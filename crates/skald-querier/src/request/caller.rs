@@ -1,5 +1,6 @@
 //! The caller of a request.
 
+use crate::request::checks::BytesRead;
 use crate::request::limits;
 use crate::request::params::ParamError;
 use crate::request::work::Work;
@@ -71,6 +72,14 @@ impl Caller {
             self.limits = Arc::new(limits);
         }
         Ok(self)
+    }
+
+    /// Sets the byte limits to those of the query that this one is a share of.
+    pub(crate) fn with_byte_limits(mut self, max: BytesRead) -> Self {
+        let limits = Arc::make_mut(&mut self.limits);
+        limits.max_query_bytes_read.0 = max.by_all;
+        limits.max_querier_bytes_read.0 = max.by_querier;
+        self
     }
 
     /// Applies the tenant's rule evaluation timeout, if set.

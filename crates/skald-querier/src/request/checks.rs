@@ -3,6 +3,7 @@
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
+use serde::{Deserialize, Serialize};
 use skald_config::{AskedQuery, Limits};
 use skald_logql::ast::{ArrangedLog, Expr, LogExpr, MetricExpr, RangeAggregation};
 use skald_logql::exec::Selector;
@@ -136,16 +137,29 @@ fn selector(log: &LogExpr, limits: &Limits) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Refuses a query that would look at more than the tenant may read.
-pub(crate) fn bytes(limits: &Limits, bytes: u64) -> Result<(), QueryError> {
+/// What a query has read, as its limits count it.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct BytesRead {
+    pub(crate) by_all: u64,
+    pub(crate) by_querier: u64,
+}
+
+impl BytesRead {
+    pub(crate) fn plus(self, bytes: u64) -> Self {
+        BytesRead { by_all: self.by_all.saturating_add(bytes), by_querier: self.by_querier.saturating_add(bytes) }
+    }
+}
+
+/// Refuses a query that would read more than the tenant may.
+pub(crate) fn bytes(limits: &Limits, read: BytesRead) -> Result<(), QueryError> {
     let (max, of_querier) = (limits.max_query_bytes_read.0, limits.max_querier_bytes_read.0);
     let advice = "consider adding more specific stream selectors or reduce the time range of the query";
-    if max > 0 && bytes > max {
-        let (bytes, max) = (format_size(bytes), format_size(max));
+    if max > 0 && read.by_all > max {
+        let (bytes, max) = (format_size(read.by_all), format_size(max));
         return refuse(format!("the query would read too many bytes (query: {bytes}, limit: {max}); {advice}"));
     }
-    if of_querier > 0 && bytes > of_querier {
-        let (bytes, max) = (format_size(bytes), format_size(of_querier));
+    if of_querier > 0 && read.by_querier > of_querier {
+        let (bytes, max) = (format_size(read.by_querier), format_size(of_querier));
         return refuse(format!("query too large to execute on a single querier: (query: {bytes}, limit: {max}); {advice}"));
     }
     Ok(())

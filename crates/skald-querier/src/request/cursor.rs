@@ -1,6 +1,7 @@
 //! The position of an entry among all others.
 
 use crate::request::params::ParamError;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::Batch;
 use skald_model::Timestamp;
 use std::fmt;
@@ -19,7 +20,7 @@ const SIGN: u64 = 1 << 63;
 /// Names an entry by its time, stream and content, wherever it is stored.
 ///
 /// The texts of the cursors of consecutive pages sort as their entries do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Cursor {
     pub(crate) at: Timestamp,
     /// The fingerprint of the stream's labels.

@@ -5,9 +5,11 @@
 
 use crate::request::stats::QueryStats;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::{Profile, ProfileClock, StageProfile};
 use skald_logql::plan::Operator;
 use skald_model::seam::Clock;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,9 +39,9 @@ pub(crate) struct Planned {
     pub(crate) root: Operator,
 }
 
-pub(crate) type Times = BTreeMap<&'static str, Duration>;
+pub(crate) type Times = BTreeMap<Cow<'static, str>, Duration>;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LeafProfile {
     pub(crate) times: Times,
     pub(crate) index: IndexProfile,
@@ -50,7 +52,7 @@ pub(crate) struct LeafProfile {
 }
 
 /// What remains to be read after the index lookup.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct IndexProfile {
     pub(crate) objects: u64,
     /// Fingerprints, so that a stream in several sources counts once.
@@ -120,7 +122,7 @@ pub(crate) struct Timer {
 impl Drop for Timer {
     fn drop(&mut self) {
         let spent = self.profiler.clock.monotonic().saturating_sub(self.since);
-        let add = |times: &mut Times| *times.entry(self.step.name()).or_default() += spent;
+        let add = |times: &mut Times| *times.entry(self.step.name().into()).or_default() += spent;
         match (self.step, self.profiler.leaves.lock().last_mut()) {
             (Step::Finish, _) | (_, None) => add(&mut self.profiler.whole.lock()),
             (_, Some(leaf)) => add(&mut leaf.times),
@@ -164,11 +166,21 @@ impl Profiler {
         self.leaf(|leaf| leaf.index.add(found));
     }
 
-    /// Records the leaf's total stats, the part that needed no reads, and the per-stage profile.
+    /// Adds the stats of a share of the leaf, the part that needed no reads, and the per-stage profile.
     pub(crate) fn end_leaf(&self, stats: &QueryStats, unread: &QueryStats, stages: Option<&Profile>) {
+        let stages = stages.map(|profile| profile.stages().to_vec()).unwrap_or_default();
+        self.add_share(LeafProfile { stats: stats.clone(), unread: unread.clone(), stages, ..LeafProfile::default() });
+    }
+
+    /// Adds the measurements of a share to the current leaf.
+    pub(crate) fn add_share(&self, share: LeafProfile) {
         self.leaf(|leaf| {
-            (leaf.stats, leaf.unread) = (stats.clone(), unread.clone());
-            leaf.stages = stages.map(|profile| profile.stages().to_vec()).unwrap_or_default();
+            share.times.into_iter().for_each(|(step, spent)| *leaf.times.entry(step).or_default() += spent);
+            leaf.index.add(share.index);
+            leaf.stats.add(&share.stats);
+            leaf.unread.add(&share.unread);
+            leaf.stages.resize(leaf.stages.len().max(share.stages.len()), StageProfile::default());
+            leaf.stages.iter_mut().zip(share.stages).for_each(|(stage, more)| stage.add(more));
         });
     }
 

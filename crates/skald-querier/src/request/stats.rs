@@ -2,10 +2,11 @@
 
 mod json;
 
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Work done for one query. Each part of the query keeps its own stats, which are then summed.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct QueryStats {
     /// Bytes of lines looked at or counted, in memory.
     pub memory_bytes: u64,
@@ -43,7 +44,7 @@ pub struct QueryStats {
 }
 
 /// A query's use of table indexes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexUse {
     /// Tables whose index was queried.
     pub tables: u64,
@@ -68,7 +69,7 @@ impl IndexUse {
 }
 
 /// A query's use of the result cache.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CacheStats {
     /// Lookups, each for any number of objects.
     pub requests: u64,

@@ -4,7 +4,7 @@ mod shared_scan;
 
 use crate::http::query_log::Ending;
 use crate::request::budget::MemoryReservation;
-use crate::sources::listing::Days;
+use crate::sources::listing::Batches;
 use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
 use async_trait::async_trait;
 use axum::http::StatusCode;
@@ -90,7 +90,7 @@ impl skald_rpc::Querier for Querier {
         let find = async {
             let wanted = shared_scan::streams_of(&caller, selector).await?;
             let reader = self.reader(&caller);
-            Days::find(self.ingester(), &reader, &caller, wanted, range).await?.all(&reader).await
+            Batches::find(self.ingester(), &reader, &caller, wanted, range, &[range]).await?.all(&reader).await
         };
         let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
         if !sources.warnings.is_empty() {

@@ -3,14 +3,14 @@
 use super::{Planned, TAGS};
 use crate::evaluate::operator::Operator;
 use crate::evaluate::{Laziness, Reading};
-use crate::sources::unit::units;
+use crate::queries::sharing::Share;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
     Batch, Bounds, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection, Selector,
     Stats, StreamPolicy,
 };
-use skald_logql::plan::{LogPlan, Params, Plan, plan};
+use skald_logql::plan::{Direction, LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,17 +52,15 @@ impl Querier {
     async fn scan_together(&self, caller: &Caller, leaves: Vec<Arc<RangeLeaf>>) -> Result<Option<Vec<Option<LeafState>>>, QueryError> {
         let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
         work.record().asked("metric", &selector, (range.start, range.end), None);
-        let (reading, empty) = (reading(&leaves), Members::of(&leaves));
+        let reading = reading(&leaves);
         let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone() };
-        let mut sources = self.sources(caller, Arc::new(wanted), range).await?;
-        let (units, sources) = work.steps(sources.steps, move || Ok((units(&mut sources), sources))).await?;
-        let (mut states, outcome) = self.reader(caller).evaluate(units, reading, move || Members::of(&leaves)).await?;
-        let (warnings, stats) = outcome.joined(sources);
+        let scan = self.scan(caller, Arc::new(wanted), range, Direction::Backward, &Share::whole()).await?;
+        let (members, warnings, stats) = scan.read(reading, move || Members::of(&leaves)).await?.keep(work);
         work.record().answered(&stats, warnings.len());
         if !warnings.is_empty() || !stats.is_complete() {
             return Ok(None);
         }
-        work.on_pool(move || Ok(Some(states.pop().unwrap_or(empty).finish_with(states)?))).await
+        Ok(Some(members.finish()))
     }
 }
 
@@ -108,7 +106,7 @@ fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
     }
     let probes: Vec<Probe> = leaves.iter().map(|leaf| leaf.pipeline().block_probe().clone()).collect();
     let probe = probes.iter().find(|probe| probe.is_anything()).cloned().unwrap_or(Probe::Any(probes));
-    Reading { needs, probe, reduction: Reduction::None, choice: RowChoice::default(), laziness: Laziness::Whole }
+    Reading { needs, probe, reduction: Reduction::None, choice: RowChoice::default(), laziness: Laziness::Whole, slice: None }
 }
 
 /// The state of each leaf; `None` once it has failed.

@@ -4,13 +4,13 @@
 //! stream policies can reuse it. In-memory rows are never cached. Nor is an object with rows excluded from this query: duplicates depend on
 //! the other sources, and an unreadable block may be readable later.
 //!
-//! If the states of some objects add up to a whole day, that is cached too. While the day has the same objects and no rows in memory, it
+//! If the states of some objects add up to a whole window, that is cached too. While the window has the same objects and no rows in memory, it
 //! need not be listed again.
 
 use crate::metrics::Metrics;
 use crate::request::caller::Caller;
 use crate::request::stats::CacheStats;
-use crate::sources::listing::StoredDay;
+use crate::sources::listing::StoredWindow;
 use crate::sources::{Sources, StreamSources};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
@@ -54,14 +54,14 @@ struct Key {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Subject {
     Object(u64),
-    Day(StoredDay),
+    Window(StoredWindow),
 }
 
 #[derive(Clone)]
 enum Entry {
     /// Of an object.
     State(Arc<PartialState>),
-    /// Of a day: the objects whose states count each of its selected rows once.
+    /// Of a window: the objects whose states count each of its selected rows once.
     Objects(Arc<[u64]>),
 }
 
@@ -96,7 +96,7 @@ impl ResultCache {
         if self.removals.swap(removals, Ordering::Relaxed) != removals {
             let live = catalog.object_ids();
             self.entries.retain(|key, _| match key.subject {
-                Subject::Object(id) | Subject::Day(StoredDay { newest: id, .. }) => live.contains(&id),
+                Subject::Object(id) | Subject::Window(StoredWindow { newest: id, .. }) => live.contains(&id),
             });
             self.metrics.result_cache_bytes.set(self.entries.weight() as i64);
         }
@@ -145,12 +145,12 @@ impl LeafCache {
         }
     }
 
-    /// The states that add up to `day`, if all of them are cached.
-    pub(crate) fn look_up_day(&self, day: &StoredDay, stats: &mut CacheStats) -> Option<Vec<Arc<PartialState>>> {
-        if self.whole_only && !day.is_inside(self.range) {
+    /// The states that add up to `window`, if all of them are cached.
+    pub(crate) fn look_up_window(&self, window: &StoredWindow, stats: &mut CacheStats) -> Option<Vec<Arc<PartialState>>> {
+        if self.whole_only && !window.is_inside(self.range) {
             return None;
         }
-        let Entry::Objects(objects) = self.cache.entries.get(&self.key(Subject::Day(*day)))? else { return None };
+        let Entry::Objects(objects) = self.cache.entries.get(&self.key(Subject::Window(*window)))? else { return None };
         let states: Vec<_> = objects.iter().map(|object| self.state(*object)).collect::<Option<_>>()?;
         let (found, received_bytes) = (states.len() as u64, states.iter().map(|state| state.heap_bytes() as u64).sum());
         stats.add(&CacheStats { requested: found, found, received_bytes, ..CacheStats::default() });
@@ -158,10 +158,10 @@ impl LeafCache {
         Some(states)
     }
 
-    /// Looks up each object of `sources`, in order, and notes which objects make up its whole days.
+    /// Looks up each object of `sources`, in order, and notes which objects make up its whole windows.
     pub(crate) fn look_up(&self, sources: &Sources) -> (Vec<ObjectLookup>, CacheStats) {
         let (mut stats, shares) = (CacheStats { requests: 1, ..CacheStats::default() }, shares(sources));
-        self.keep_days(sources, &shares);
+        self.keep_windows(sources, &shares);
         let lookups = shares.into_iter().zip(&sources.objects).enumerate().map(|(number, (share, open))| {
             let is_outside = sources.outside.contains(&number);
             let (Share::All(min, max), false) = (share, is_outside && self.whole_only) else { return ObjectLookup::Uncacheable };
@@ -182,12 +182,12 @@ impl LeafCache {
         (lookups, stats)
     }
 
-    fn keep_days(&self, sources: &Sources, shares: &[Share]) {
-        for day in sources.whole_days.iter().filter(|_| sources.warnings.is_empty()) {
-            let objects = sources.objects.iter().map(|open| &open.object).zip(shares);
-            let objects = objects.filter(|(object, share)| object.name.table.day == day.day && **share != Share::Nothing);
-            if let Some(objects) = objects.map(|(object, share)| (*share != Share::Partial).then(|| object.id())).collect() {
-                self.insert(Subject::Day(*day), Entry::Objects(objects));
+    fn keep_windows(&self, sources: &Sources, shares: &[Share]) {
+        for window in sources.whole_windows.iter().filter(|_| sources.warnings.is_empty()) {
+            let objects = sources.objects.iter().zip(shares);
+            let objects = objects.filter(|(open, share)| window.range.contains(open.footer.summary.min_time) && **share != Share::Nothing);
+            if let Some(objects) = objects.map(|(open, share)| (*share != Share::Partial).then(|| open.object.id())).collect() {
+                self.insert(Subject::Window(*window), Entry::Objects(objects));
             }
         }
     }

@@ -101,18 +101,18 @@ pub(crate) async fn choose(
     Ok(chosen)
 }
 
-/// Queries each index, using cached results where possible. `is_search` says whether the objects' filters will be asked.
+/// Queries each index, using cached results where possible. `skips_broad` allows [`Answered::Broad`].
 pub(crate) async fn answers(
     reader: &Reader,
     tables: &[IndexedTable],
     matchers: Option<Vec<Matcher>>,
     range: TimeRange,
-    is_search: bool,
+    skips_broad: bool,
     used: &mut IndexUse,
 ) -> Result<Vec<Answered>, QueryError> {
     let matchers: Option<Arc<[Matcher]>> = matchers.map(Arc::from);
     let indexes: Vec<(usize, Arc<OpenIndex>)> = tables.iter().map(|table| table.index.clone()).enumerate().collect();
-    let answers = futures::stream::iter(indexes).map(|(table, index)| answer(reader, table, index, matchers.as_ref(), range, is_search));
+    let answers = futures::stream::iter(indexes).map(|(table, index)| answer(reader, table, index, matchers.as_ref(), range, skips_broad));
     let (answers, of_each): (Vec<Answered>, Vec<IndexUse>) = answers.buffered(OPEN_MAX).try_collect::<Vec<_>>().await?.into_iter().unzip();
     of_each.iter().for_each(|of_one| used.add(of_one));
     Ok(answers)
@@ -124,12 +124,12 @@ async fn answer(
     index: Arc<OpenIndex>,
     matchers: Option<&Arc<[Matcher]>>,
     range: TimeRange,
-    is_search: bool,
+    skips_broad: bool,
 ) -> Result<(Answered, IndexUse), QueryError> {
     reader.work.check()?;
     let mut used = IndexUse { tables: 1, ..IndexUse::default() };
     let Some(matchers) = matchers else { return Ok((Answered::Silent(IndexFailure { table }), used)) };
-    let (kept, is_broad) = (index.kept_streams(matchers), |streams: usize| is_search && streams >= BROAD_MIN.max(index.len() / 3));
+    let (kept, is_broad) = (index.kept_streams(matchers), |streams: usize| skips_broad && streams >= BROAD_MIN.max(index.len() / 3));
     let at_most = if let Some(KeptStreams::All(streams)) = &kept { streams.len() } else { index.len() };
     if is_broad(at_most)
         && let Ok(chosen) = choose_one(reader, table, index.clone(), Some(matchers), range).await?

@@ -1,7 +1,7 @@
 //! Locates a query's rows, in memory and in objects.
 //!
 //! - [`tenants`], [`wanted`], [`memory`], [`tables`] and [`lookup`] find the streams and objects that a query wants.
-//! - [`listing`] makes [`Sources`] of them, a few days at a time, without what the [`filters`] rule out.
+//! - [`listing`] makes [`Sources`] of them, a few windows at a time, without what the [`filters`] rule out.
 //! - [`copies`] decides which copy of an entry counts.
 //! - [`cache`] has results of earlier queries. What is left becomes [`unit`]s, whose blocks [`fetch`] reads.
 
@@ -23,27 +23,27 @@ pub(crate) use stream::{Piece, RunLocation, RunSource, StreamSources};
 
 use crate::request::budget::MemoryReservation;
 use crate::request::stats::QueryStats;
-use listing::StoredDay;
+use listing::StoredWindow;
 use skald_model::TimeRange;
 use skald_store::OpenObject;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Everything that a query reads of some days.
+/// Everything that a query reads of some windows.
 #[derive(Default)]
 pub(crate) struct Sources {
+    /// Only rows of these times count. The others are those of other batches.
+    pub(crate) slice: Option<TimeRange>,
     pub(crate) objects: Vec<Arc<OpenObject>>,
     /// Objects in which selected streams may have rows outside the range.
     pub(crate) outside: HashSet<usize>,
-    /// Objects with runs that were dropped as unreadable or as replicas.
+    /// Objects with runs that were dropped as unreadable or as replicas, or that reach beyond the slice.
     pub(crate) partial: HashSet<usize>,
     pub(crate) streams: Vec<StreamSources>,
-    /// Its days that lie inside the range and have nothing in memory.
-    pub(crate) whole_days: Vec<StoredDay>,
+    /// Its windows that lie inside the range and have nothing in memory.
+    pub(crate) whole_windows: Vec<StoredWindow>,
     /// Upper bound on the steps needed to visit every stream and run.
     pub(crate) steps: usize,
-    /// Line bytes of the runs that the filters rule out.
-    ruled_out_bytes: u64,
     pub(crate) warnings: Vec<String>,
     pub(crate) stats: QueryStats,
     /// Memory of footers and runs.
@@ -51,10 +51,20 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Line bytes of all runs that overlap `range`, whether they pass the filters or not.
+    fn confine(&mut self, slice: TimeRange) {
+        self.slice = Some(slice);
+        for (number, open) in self.objects.iter().enumerate() {
+            let (min, max) = open.footer.summary.time_span();
+            if !slice.covers(min, max) {
+                self.partial.insert(number);
+            }
+        }
+    }
+
+    /// Line bytes of all runs that overlap `range`.
     pub(crate) fn line_bytes(&self, range: TimeRange) -> u64 {
         let runs = self.streams.iter().flat_map(|stream| &stream.runs).filter(|run| range.overlaps(run.min, run.max));
         let pieces = self.streams.iter().flat_map(|stream| &stream.pieces).map(|piece| piece.line_bytes);
-        self.ruled_out_bytes + runs.map(|run| u64::from(run.line_bytes)).chain(pieces).sum::<u64>()
+        runs.map(|run| u64::from(run.line_bytes)).chain(pieces).sum::<u64>()
     }
 }

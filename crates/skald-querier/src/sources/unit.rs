@@ -58,6 +58,16 @@ impl Unit {
         ROW_BYTES * u64::from(block.entry().rows) + columns.map(|column| u64::from(column.extent.raw_len)).sum::<u64>()
     }
 
+    /// What it counts towards the byte limits: the lines of its runs, or a few bytes for each row if no lines are read.
+    pub(crate) fn bytes_read(&self, needs: &RequiredColumns) -> u64 {
+        let of_run =
+            |rows: u64, line_bytes: u64| if needs.lines == LineNeed::Bytes { line_bytes } else { line_bytes.min(ROW_BYTES * rows) };
+        match self {
+            Unit::Memory { rows, .. } => of_run(rows.len() as u64, self.raw_bytes()),
+            Unit::Block { runs, .. } => runs.iter().map(|run| of_run(run.run.rows.into(), run.run.line_bytes.into())).sum(),
+        }
+    }
+
     pub(crate) fn time_span(&self) -> (Timestamp, Timestamp) {
         match self {
             Unit::Memory { rows, .. } => rows.time_span().unwrap_or_default(),

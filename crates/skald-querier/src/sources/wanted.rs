@@ -9,12 +9,13 @@ use crate::sources::reader::Reader;
 use crate::sources::tables::{self, Choose, IndexedTable, StreamChoice, Tables};
 use crate::sources::tenants::{TENANT_LABEL, View};
 use futures::StreamExt;
+use rustc_hash::FxHashSet;
 use skald_block::StreamTable;
-use skald_index::{IndexedStream, Matcher};
+use skald_index::IndexedStream;
 use skald_logql::exec::{Pipeline, Probe, RangeLeaf, Selector};
 use skald_logql::plan::LogPlan;
 use skald_model::{Labels, TimeRange};
-use skald_store::DataObject;
+use skald_store::{DataObject, OpenIndex, Table};
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
@@ -88,11 +89,16 @@ pub(crate) async fn objects(
 ) -> Result<Vec<(Arc<DataObject>, StreamChoice)>, QueryError> {
     let label_values = matcher.label_values();
     let streams = tables.indexed.iter().map(|table| vec![Vec::new(); table.objects.len()]).collect();
-    let mut known = Known { streams, unlisted: BTreeSet::new(), held: reader.work.budget().hold_nothing() };
+    let mut known = Known { streams, held: reader.work.budget().hold_nothing() };
+    let mut unlisted = BTreeSet::new();
+    let is_search = !matcher.wanted.probe().is_anything();
     for selector in matcher.view.selectors() {
-        look_up(reader, matcher, range, &tables, lookup::matchers(selector, &label_values), &mut known, &mut sources.stats.index).await?;
+        let (matchers, used) = (lookup::matchers(selector, &label_values), &mut sources.stats.index);
+        let answers = lookup::answers(reader, &tables.indexed, matchers, range, is_search, used).await?;
+        let add = |table: usize, wanted| known.add(&tables.indexed[table], table, wanted);
+        unlisted.extend(read_references(reader, matcher, range, answers, used, add).await?);
     }
-    let Known { mut streams, unlisted, held: _held } = known;
+    let Known { mut streams, held: _held } = known;
     let choose: Arc<Choose> = {
         let matcher = matcher.clone();
         Arc::new(move |table| matcher.choose(table, &label_values))
@@ -114,7 +120,9 @@ pub(crate) async fn objects(
         }
     }
     objects.extend(tables.others.into_iter().map(|object| (object, StreamChoice::Among(choose.clone()))));
-    objects.retain(|(object, _)| tables::may_reach(object, range));
+    // An object that crosses a border comes with the tables of both windows.
+    let mut seen = FxHashSet::default();
+    objects.retain(|(object, _)| tables::may_reach(object, range) && seen.insert(object.id()));
     sources.stats.footers += objects.len() as u64;
     sources.stats.unreadable += tables.warnings.len() as u64;
     sources.warnings.extend(tables.warnings);
@@ -128,33 +136,71 @@ type ByObject = Vec<Vec<(u32, Labels)>>;
 struct Known {
     /// By number of the table.
     streams: Vec<ByObject>,
-    /// Numbers of the tables whose streams are not listed here: the index failed, or the selection is broad.
-    unlisted: BTreeSet<usize>,
     held: MemoryReservation,
 }
 
-/// Adds the streams that the indexes have for one selector.
-async fn look_up(
+/// The objects in which an index has no wanted stream.
+pub(crate) struct RuledOut {
+    index: Arc<OpenIndex>,
+    /// By number in the index.
+    is_wanted: Vec<bool>,
+}
+
+impl RuledOut {
+    pub(crate) fn contains(&self, object: &DataObject) -> bool {
+        self.index.number_of(object).is_some_and(|number| !self.is_wanted[number as usize])
+    }
+}
+
+/// Asks a table's index, and keeps none of its streams. `None` if there is no index, it fails, or the selection is broad.
+pub(crate) async fn ruled_out(
+    reader: &Reader,
+    matcher: &Arc<MatchingWanted>,
+    table: &Table,
+    range: TimeRange,
+    used: &mut IndexUse,
+) -> Result<Option<RuledOut>, QueryError> {
+    let _store = reader.work.reads_store();
+    let Some(index) = &table.index else { return Ok(None) };
+    let Ok(index) = index.open(reader.pool.as_ref()).await else { return Ok(None) };
+    let tables = [IndexedTable { index: index.clone(), objects: Vec::new(), is_whole: false }];
+    let mut is_wanted = vec![false; index.objects().len()];
+    for selector in matcher.view.selectors() {
+        let matchers = lookup::matchers(selector, &matcher.label_values());
+        let answers = lookup::answers(reader, &tables, matchers, range, true, used).await?;
+        let mark = |_, wanted: Vec<(u32, u32, Labels)>| {
+            wanted.into_iter().for_each(|(object, ..)| is_wanted[object as usize] = true);
+            Ok(())
+        };
+        if !read_references(reader, matcher, range, answers, used, mark).await?.is_empty() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(RuledOut { index, is_wanted }))
+}
+
+/// Passes the wanted streams in `answers` to `add`, with the number of their table. Returns the tables whose streams are not all passed:
+/// the index failed, or the selection is broad.
+async fn read_references(
     reader: &Reader,
     matcher: &Arc<MatchingWanted>,
     range: TimeRange,
-    tables: &Tables,
-    matchers: Option<Vec<Matcher>>,
-    known: &mut Known,
+    answers: Vec<Answered>,
     used: &mut IndexUse,
-) -> Result<(), QueryError> {
+    mut add: impl FnMut(usize, Vec<(u32, u32, Labels)>) -> Result<(), QueryError>,
+) -> Result<BTreeSet<usize>, QueryError> {
     let mut to_read = Vec::new();
-    let is_search = !matcher.wanted.probe().is_anything();
-    for answered in lookup::answers(reader, &tables.indexed, matchers, range, is_search, used).await? {
+    let mut unlisted = BTreeSet::new();
+    for answered in answers {
         match answered {
             Answered::Known { table, streams } => {
                 let (matcher, steps) = (matcher.clone(), streams.iter().map(|stream| 1 + stream.references.len()).sum());
                 let wanted = reader.work.steps(steps, move || Ok(wanted_references(&matcher, range, &streams))).await?;
-                known.add(&tables.indexed[table], table, wanted)?;
+                add(table, wanted)?;
             }
             Answered::Chosen(chosen) => to_read.push(chosen),
             Answered::Broad { table } | Answered::Silent(IndexFailure { table }) => {
-                known.unlisted.insert(table);
+                unlisted.insert(table);
             }
         }
     }
@@ -163,7 +209,7 @@ async fn look_up(
         let batch = match batch? {
             Ok(batch) => batch,
             Err(IndexFailure { table }) => {
-                known.unlisted.insert(table);
+                unlisted.insert(table);
                 continue;
             }
         };
@@ -171,9 +217,9 @@ async fn look_up(
         used.bytes += batch.bytes;
         let (table, matcher) = (batch.table, matcher.clone());
         let wanted = reader.work.on_pool(move || Ok(wanted_references(&matcher, range, &batch.streams))).await?;
-        known.add(&tables.indexed[table], table, wanted)?;
+        add(table, wanted)?;
     }
-    Ok(())
+    Ok(unlisted)
 }
 
 impl Known {

@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use skald_model::TenantId;
 use skald_model::seam::{Clock, Spawner, within};
 use skald_rpc::{
-    CountedFragment, Durability, Fragment, FragmentCounter, FragmentError, Ingester, PushBatch, PushError, ReadFailure, Replication,
-    SelectError, SelectRequest, Selected, TailError, TailRequest, TailStream, ViewNumbers,
+    Durability, EncodedShare, EvaluatedShare, Ingester, PushBatch, PushError, ReadFailure, Replication, SelectError, SelectRequest,
+    Selected, ShareError, ShareEvaluator, TailError, TailRequest, TailStream, ViewNumbers,
 };
 use skald_testkit::{SeededRandom, SimClock, SimProcess};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,7 @@ pub(super) struct End {
 #[derive(Clone)]
 pub(super) enum Service {
     Ingester { calls: Arc<dyn Ingester>, numbers: Arc<ViewNumbers>, release: Release },
-    Querier(Arc<dyn FragmentCounter>),
+    Querier(Arc<dyn ShareEvaluator>),
 }
 
 impl Links {
@@ -299,12 +299,12 @@ impl Ingester for Link {
 }
 
 #[async_trait]
-impl FragmentCounter for Link {
-    async fn count(&self, fragment: Fragment, time_left: Option<Duration>) -> Result<CountedFragment, FragmentError> {
+impl ShareEvaluator for Link {
+    async fn evaluate(&self, share: EncodedShare, time_left: Option<Duration>) -> Result<EvaluatedShare, ShareError> {
         let work = move |service| {
-            let (Service::Querier(querier), fragment) = (service, fragment.clone()) else { return None };
-            Some(async move { querier.count(fragment, time_left).await }.boxed())
+            let (Service::Querier(querier), share) = (service, share.clone()) else { return None };
+            Some(async move { querier.evaluate(share, time_left).await }.boxed())
         };
-        self.exchange(time_left.unwrap_or(Duration::MAX), work).await.unwrap_or_else(|NoAnswer(why)| Err(FragmentError(why)))
+        self.exchange(time_left.unwrap_or(Duration::MAX), work).await.unwrap_or_else(|NoAnswer(why)| Err(ShareError(why)))
     }
 }

@@ -13,7 +13,7 @@ use skald_node::{MarkStore, MemberIngester, SharedCompactor, Site, StoreCheck, q
 use skald_querier::{Answer, Querier, QueryError, QueryRequest};
 use skald_replicas::Replicas;
 use skald_ring::{Announcement, Registration, Ring};
-use skald_rpc::{Durability, FragmentCounter, Ingester, PushBatch, PushError, TailError, TailRequest, TailStream};
+use skald_rpc::{Durability, Ingester, PushBatch, PushError, ShareEvaluator, TailError, TailRequest, TailStream};
 use skald_runtime::Metrics;
 use skald_store::{DataDir, MemoryStore, ObjectStore};
 use skald_testkit::{SimClock, SimDisk, SimProcess};
@@ -63,7 +63,7 @@ pub(super) enum Role {
 /// Which release a process behaves like. Both run today's code.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Release {
-    /// Ingesters ignore line filters and nobody witnesses their logs, queriers neither send nor take fragments, and compactors write no columns.
+    /// Ingesters ignore line filters and nobody witnesses their logs, queriers neither send nor take shares, and compactors write no columns.
     Previous,
     #[default]
     Current,
@@ -555,7 +555,7 @@ impl ProcessSetup {
         let mut querier = site.querier(&objects, Arc::new(replicas.clone()));
         let mut announcements = Vec::new();
         if self.release == Release::Current {
-            let connect = move |to: &str| Some(link(to) as Arc<dyn FragmentCounter>);
+            let connect = move |to: &str| Some(link(to) as Arc<dyn ShareEvaluator>);
             querier = querier.with_peers(querier_peers(ring.clone(), self.address.clone(), connect));
             self.listen(Service::Querier(Arc::new(querier.clone())));
             announcements = vec![ring.announce_querier(&self.machine.name, &self.address), witness(&ring, &numbers)];

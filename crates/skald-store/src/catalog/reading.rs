@@ -98,6 +98,21 @@ impl Catalog {
         tables
     }
 
+    /// The objects in the days of `range`, as last listed or reported. New ones may be missing, so this is only for planning.
+    pub async fn known_objects(&self, tenant: &TenantId, range: TimeRange) -> Vec<Arc<DataObject>> {
+        if range.is_empty() {
+            return Vec::new();
+        }
+        let (first, last) = (Day::of(range.start), Day::of(range.last()));
+        if let Some(reading) = self.mode.reader() {
+            // The query reports a listing that fails when it reads that day.
+            self.list_days(reading, tenant, first, last, self.clock.monotonic().saturating_sub(SERVES)).await;
+        }
+        let live = self.live.read();
+        let slots = live.get(tenant).into_iter().flat_map(|days| days.range(first..=last));
+        slots.flat_map(|(_, slot)| slot.table.objects.iter().chain(slot.reported.values())).cloned().collect()
+    }
+
     async fn listed_and_reported(
         &self,
         reading: &ReaderState,

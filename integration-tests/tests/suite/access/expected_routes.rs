@@ -67,7 +67,7 @@ pub static EXPECTED: &[Expected] = &[
     row(Key::OfTenant("hold"), QUERIERS, "GET POST DELETE", "L/holds"),
     row(Key::Member, "ingester", "gRPC", "/skald.v1.Ingester/Push /skald.v1.Ingester/Select"),
     row(Key::Member, "ingester", "gRPC", "/skald.v1.Ingester/Tail /skald.v1.Ingester/Read"),
-    row(Key::Member, "querier", "gRPC", "/skald.v1.Fragments/Count"),
+    row(Key::Member, "querier", "gRPC", "/skald.v1.Shares/Evaluate"),
     row(Key::Member, MEMBERS, "GET", "/ring/view"),
 ];
 

@@ -4,6 +4,7 @@ use super::log_result::{LogEntries, LogRequest, Rank, RankedEntry};
 use super::sort_value::SortValue;
 use crate::ast::SortField;
 use crate::exec::{Batch, LabelSet, Profile, RowLabels, Scratch, Selection, Stats};
+use serde::{Deserialize, Serialize};
 use skald_model::{Labels, Timestamp};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -29,7 +30,7 @@ type Position = (Vec<SortValue>, (Rank, u128));
 type Value = Arc<[u8]>;
 
 /// An entry of the result, and what finds it again in its stream.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Match {
     pub(super) entry: RankedEntry,
     /// As stored, whatever the stages did.
@@ -37,12 +38,16 @@ pub(super) struct Match {
     pub(super) hash: u128,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Candidate {
     found: Match,
     /// `None` if it has none of the fields.
     value: Option<Value>,
 }
+
+/// What an [`Arranger`] holds, for one in another process.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Candidates(Vec<(Position, Candidate)>);
 
 /// Collects the matches of an arranged query.
 ///
@@ -166,9 +171,18 @@ impl Arranger {
     }
 
     /// Merges an arranger of the same query that covers different rows.
-    pub fn merge(&mut self, other: Arranger) {
-        Profile::merge(&mut self.scratch.profile, other.scratch.profile);
-        for (position, candidate) in other.best.into_iter().chain(other.firsts.into_values()) {
+    pub fn merge(&mut self, mut other: Arranger) {
+        Profile::merge(&mut self.scratch.profile, other.scratch.profile.take());
+        self.add_candidates(other.into_candidates());
+    }
+
+    pub fn into_candidates(self) -> Candidates {
+        Candidates(self.best.into_iter().chain(self.firsts.into_values()).collect())
+    }
+
+    /// Adds what an arranger of the same query found in different rows.
+    pub fn add_candidates(&mut self, candidates: Candidates) {
+        for (position, candidate) in candidates.0 {
             if self.wants(&position, candidate.value.as_ref()) {
                 self.keep(position, candidate);
             }

@@ -4,6 +4,7 @@ use crate::exec::label_set::LabelSet;
 use crate::exec::pipeline::{Entry, Pipeline, Scratch};
 use crate::exec::profile::{Profile, ProfileClock};
 use crate::exec::row::Category;
+use serde::{Deserialize, Serialize};
 use skald_model::{TimeRange, Timestamp};
 use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::ControlFlow;
@@ -35,7 +36,7 @@ pub struct LogCollector {
 }
 
 /// An entry's sort key in the result, ascending.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Rank {
     time: i64,
     stream: u64,
@@ -43,7 +44,7 @@ pub(super) struct Rank {
     row: u64,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct RankedEntry {
     pub(super) rank: Rank,
     pub(super) timestamp: Timestamp,
@@ -200,6 +201,11 @@ impl LogCollector {
         other.kept.into_values().flatten().for_each(|kept| self.push(kept));
     }
 
+    /// Adds what a collector of the same query found in different rows.
+    pub fn add_entries(&mut self, found: LogEntries) {
+        found.entries.into_iter().for_each(|kept| self.push(kept));
+    }
+
     /// The stage profile, if profiling is on.
     pub fn profile(&self) -> Option<&Profile> {
         self.scratch.profile.as_deref()
@@ -237,7 +243,7 @@ impl LogRequest {
 }
 
 /// The entries of an answer, in the order of the query.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct LogEntries {
     entries: Vec<RankedEntry>,
 }

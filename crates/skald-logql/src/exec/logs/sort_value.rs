@@ -1,10 +1,11 @@
 //! How `sort` compares the values of a field.
 
 use crate::units::{parse_float, parse_go_duration, parse_size};
+use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 /// Ascends in the order of the result. In both directions, amounts come before other texts, and those before missing values.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum SortValue {
     /// A float as an integer that orders like it, and what a whole number lost by becoming that float.
     Amount(i64, i128),

@@ -1,13 +1,10 @@
 //! Serialises states for another process that has planned the same leaf. The encoding is never stored.
 
 use super::counts::Counts;
-use super::leaf::{LeafState, RangeLeaf};
+use super::leaf::LeafState;
 use super::samples::{Samples, SentSegment};
 use super::steps::Span;
 use prost::Message;
-
-/// Part of the signature. Raise it with any change to the encoding.
-const ENCODING: u32 = 2;
 
 /// Flat lists, so that a series needs no allocation.
 #[derive(Message)]
@@ -24,13 +21,6 @@ struct SentState {
     bytes: Vec<i64>,
     #[prost(message, repeated, tag = "5")]
     segments: Vec<SentSegment>,
-}
-
-impl RangeLeaf {
-    /// Two processes can exchange states if their signatures match, which means the same plan and the same release.
-    pub fn signature(&self) -> String {
-        format!("{} {ENCODING} {:?} {:?}", env!("CARGO_PKG_VERSION"), self.windows, self.fragment)
-    }
 }
 
 impl LeafState {

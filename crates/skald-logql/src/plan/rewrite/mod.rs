@@ -27,6 +27,7 @@ pub(in crate::plan) mod tests;
 mod top_at_leaf;
 
 use crate::exec::{Hints, LineMatcher, Pipeline, PipelineParts, PlannedStage, Reduction, RequiredColumns, StageRuns, Step};
+use serde::{Deserialize, Serialize};
 
 pub(super) use {
     count_at_leaf::only_counts,
@@ -66,7 +67,7 @@ pub enum Rewrite {
 }
 
 /// Which rewrites a plan may use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Rewrites(u16);
 
 impl Rewrite {

@@ -34,8 +34,14 @@ impl Operator for Holds {
 
 fn shared_by<S: Operator, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
     let needs = RequiredColumns { lines: LineNeed::None, columns: skald_logql::exec::Columns::All };
-    let reading =
-        Reading { needs, probe: Probe::All(Vec::new()), reduction: Reduction::None, choice: Default::default(), laziness: Laziness::Whole };
+    let reading = Reading {
+        needs,
+        probe: Probe::All(Vec::new()),
+        reduction: Reduction::None,
+        choice: Default::default(),
+        laziness: Laziness::Whole,
+        slice: None,
+    };
     Shared::new(Arc::new(Together(new_state)), &[], reading, work, Outcome::default())
 }
 

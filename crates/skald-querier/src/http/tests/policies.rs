@@ -240,8 +240,10 @@ fn every_read_route_answers_as_a_store_with_only_the_allowed_streams() {
         let want = callers.map(|kept| answers(&filled(&case.batches, case.indexed, kept, Limits::default()), &case, &open));
         let mut querier = filled(&case.batches, case.indexed, &open, Limits::default());
         if case.is_spread {
-            let peers =
-                vec![Peer { name: "this".into(), counter: None }, Peer { name: "other".into(), counter: Some(Arc::new(querier.clone())) }];
+            let peers = vec![
+                Peer { name: "this".into(), evaluator: None },
+                Peer { name: "other".into(), evaluator: Some(Arc::new(querier.clone())) },
+            ];
             querier = querier.with_peers(Arc::new(move || peers.clone()));
         }
         // Each finds the caches as the others left them, and the last its own results too.

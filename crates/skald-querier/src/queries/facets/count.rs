@@ -3,18 +3,75 @@
 use super::columns;
 use super::tally::Tally;
 use crate::evaluate::operator::{FrameRun, Operator};
+use crate::queries::querier::Querier;
+use crate::queries::scan::Scanned;
+use crate::queries::sharing::{self, Job, Share, Task};
+use crate::request::caller::Caller;
+use crate::request::error::QueryError;
+use crate::request::work::Work;
+use async_trait::async_trait;
 use skald_block::{ColumnarFrame, FormatError};
 use skald_logql::exec::{Batch, EvalError, LineFields, Scratch, Selection, Stats};
 use skald_logql::plan::{Direction, LogPlan};
-use skald_model::Timestamp;
+use skald_model::{TimeRange, Timestamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-pub(super) struct Counting {
+/// All tallies together take up to the query's budget divided by this. The rest is for listing and reading blocks, and for the answer.
+const BUDGET_SHARE: usize = 2;
+
+#[derive(Clone)]
+pub(crate) struct FacetsJob {
+    plan: Arc<LogPlan>,
+    names: Arc<[String]>,
+    /// Of one tally.
+    bytes_max: usize,
+}
+
+pub(crate) struct Counting {
     plan: Arc<LogPlan>,
     tally: Tally,
     reader: LineFields,
     scratch: Scratch,
+}
+
+impl FacetsJob {
+    pub(crate) fn new(plan: Arc<LogPlan>, names: Arc<[String]>, work: &Work) -> Self {
+        // One for each thread, and the one into which they are merged.
+        let bytes_max = usize::try_from(work.budget().limit()).unwrap_or(usize::MAX) / BUDGET_SHARE / (work.pool().threads() + 1);
+        FacetsJob { plan, names, bytes_max }
+    }
+}
+
+#[async_trait]
+impl Job for FacetsJob {
+    type State = Counting;
+
+    fn task(&self) -> Task {
+        Task::Facets(self.names.to_vec())
+    }
+
+    fn range(&self) -> TimeRange {
+        self.plan.range()
+    }
+
+    fn empty(&self) -> Counting {
+        Counting::new(self.plan.clone(), Tally::new(&self.names, self.bytes_max))
+    }
+
+    async fn read(&self, querier: &Querier, caller: &Caller, share: &Share) -> Result<Scanned<Counting>, QueryError> {
+        // The tallies of a wave meet in one budget.
+        let job = FacetsJob { bytes_max: self.bytes_max / share.wave_len.max(1), ..self.clone() };
+        querier.read_share(caller, &self.plan, share, move || job.empty()).await
+    }
+
+    fn encode(state: Counting) -> Option<Vec<u8>> {
+        sharing::encode(&state.tally)
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Option<Counting> {
+        Some(Counting::new(self.plan.clone(), sharing::decode(bytes)?))
+    }
 }
 
 impl Counting {

@@ -12,15 +12,16 @@ mod tests;
 mod values;
 
 pub(crate) use answer::Shown;
+pub(super) use count::FacetsJob;
 
 use crate::evaluate::operator::Operator;
 use crate::queries::encode::Encoded;
 use crate::queries::querier::Querier;
+use crate::queries::sharing::QueryText;
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use crate::request::stats::QueryStats;
-use count::Counting;
 use skald_logql::ast::Expr;
 use skald_logql::plan::{Params as PlanParams, Plan, Rewrite};
 use skald_model::Timestamp;
@@ -29,8 +30,6 @@ use std::time::Duration;
 use tally::Tally;
 
 const LOG_ONLY: QueryError = QueryError::Unsupported("facets need a log query, not a metric query");
-/// All tallies together take up to the query's budget divided by this. The rest is for listing and reading blocks, and for the answer.
-const BUDGET_SHARE: usize = 2;
 
 pub(crate) struct FacetsRequest {
     /// A LogQL log query.
@@ -74,16 +73,12 @@ impl Querier {
 
     async fn tally(&self, caller: &Caller, text: &str, params: &PlanParams, names: Arc<[String]>) -> Result<Tallied, QueryError> {
         let Plan::Log(plan) = self.plan(caller, text, params).await? else { return Err(LOG_ONLY) };
-        let (plan, work) = (Arc::new(plan), caller.work());
-        // One for each thread, and the one into which they are merged.
-        let bytes_max = usize::try_from(work.budget().limit()).unwrap_or(usize::MAX) / BUDGET_SHARE / (work.pool().threads() + 1);
-        let new_state = {
-            let plan = plan.clone();
-            move || Counting::new(plan.clone(), Tally::new(&names, bytes_max))
-        };
+        let work = caller.work();
+        let job = FacetsJob::new(Arc::new(plan), names, work);
+        let query = QueryText { text: text.to_owned(), params: params.clone() };
         let read = || async {
             work.give_back();
-            let (counting, warnings, stats) = self.read_log(caller, plan.clone(), new_state.clone()).await?;
+            let (counting, warnings, stats) = self.run(caller, &query, job.clone()).await?.keep(work);
             Ok((counting.finish(), warnings, stats))
         };
         self.again_if_moved(read, |(_, _, stats): &Tallied| stats).await

@@ -2,6 +2,7 @@
 
 use super::values::Values;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::{Category, FieldParser, names_error};
 use std::collections::BinaryHeap;
 use std::sync::Arc;
@@ -25,9 +26,10 @@ pub(super) enum Origin {
 }
 
 /// The place of a field in its tally.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct FieldId(usize);
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct Field {
     pub(super) name: Arc<[u8]>,
     /// The lines that have it.
@@ -43,7 +45,8 @@ pub(super) struct Field {
     last_line: u64,
 }
 
-pub(super) struct Tally {
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Tally {
     /// The lines.
     pub(super) total: u64,
     fields: Vec<Field>,

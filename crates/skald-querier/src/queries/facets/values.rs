@@ -2,13 +2,14 @@
 
 use crate::queries::value_type::ValueType;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 /// The memory of a value apart from its text: its place in a half-full table, and what the allocator adds.
 const VALUE_BYTES: usize = 72;
 
 /// Exact until some are forgotten. From then on counts are lower bounds, and frequent values lose least.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Values {
     counts: FxHashMap<Box<[u8]>, u64>,
     bytes: usize,

@@ -4,10 +4,13 @@ use super::operator::PageRequest;
 use super::rank::Rank;
 use super::render::Rendered;
 use crate::request::cursor::{Cursor, FIRST_PLACE};
+use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Consecutive entries of a query. As an iterator, it gives them up in query order.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Page {
     entries: BTreeMap<Rank, Slot>,
     /// The first entry that had no room. The page has all that were added before it, and none after.
@@ -19,6 +22,7 @@ pub(crate) struct Page {
     bytes_peak: usize,
 }
 
+#[derive(Serialize, Deserialize)]
 struct Slot {
     entry: Rendered,
     /// See [`Cursor::place`]. Final once the page is [numbered](Page::number).
@@ -70,6 +74,33 @@ impl Page {
         if let Some(same) = self.entries.insert(rank, Slot { entry, place: is_tied.then_some(FIRST_PLACE) }) {
             self.bytes -= same.entry.bytes;
         }
+        self.trim(request)
+    }
+
+    /// Takes over a page of other times, as far as neither lacks an entry. Returns by how much the peak of its memory grew.
+    pub(super) fn append(&mut self, mut other: Page, request: &PageRequest) -> usize {
+        self.bytes += other.bytes;
+        self.entries.append(&mut other.entries);
+        self.horizon = self.horizon.into_iter().chain(other.horizon).min();
+        if let Some(horizon) = self.horizon {
+            self.bytes -= self.entries.split_off(&horizon).values().map(|slot| slot.entry.bytes).sum::<usize>();
+        }
+        self.trim(request)
+    }
+
+    /// Lets entries share equal labels again, after the page was decoded.
+    pub(super) fn share_labels(&mut self) {
+        let mut known = FxHashSet::<Arc<[u8]>>::default();
+        for Slot { entry, .. } in self.entries.values_mut() {
+            match known.get(&entry.labels) {
+                Some(labels) => entry.labels = labels.clone(),
+                None => _ = known.insert(entry.labels.clone()),
+            }
+        }
+    }
+
+    /// Drops the entries that have no room. Returns by how much the peak of its memory grew.
+    fn trim(&mut self, request: &PageRequest) -> usize {
         while self.len() > request.entries_max || (self.bytes > request.bytes_max && self.len() > 1) {
             self.drop_last();
         }

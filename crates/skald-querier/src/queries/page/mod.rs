@@ -2,18 +2,21 @@
 
 mod answer;
 mod entries;
+mod job;
 mod operator;
 mod rank;
 mod render;
 mod resume;
 
 pub(crate) use entries::Page;
+pub(super) use job::PageJob;
 pub(crate) use operator::PageRequest;
 pub(crate) use render::{Rendered, Renderer, Shape};
 
 use crate::queries::answer::recorded;
 use crate::queries::encode::{CATEGORIZE_LABELS, Encoded};
 use crate::queries::querier::Querier;
+use crate::queries::sharing::QueryText;
 use crate::request::caller::Caller;
 use crate::request::cursor::Cursor;
 use crate::request::error::QueryError;
@@ -96,6 +99,7 @@ impl Querier {
         let params = PlanParams { start: range.start, end: range.end, limit, ..params.clone() };
         let Plan::Log(plan) = self.plan(caller, text, &params).await? else { return Err(LOG_ONLY) };
         let plan = Arc::new(plan);
+        let query = QueryText { text: text.to_owned(), params: params.clone() };
         let read = || async {
             caller.work().give_back();
             let page = SharedPage::new(plan.clone(), wanted);
@@ -106,7 +110,10 @@ impl Querier {
                 _ => Default::default(),
             };
             if page.horizon().is_none() {
-                let (_, more_warnings, more_stats) = self.read_log(caller, plan.clone(), page.states()).await?;
+                let request = PageRequest { bytes_max: wanted.bytes_max.saturating_sub(page.bytes()), ..wanted };
+                let (paging, more_warnings, more_stats) =
+                    self.run(caller, &query, PageJob { plan: plan.clone(), request }).await?.keep(caller.work());
+                page.append(paging.into_page());
                 warnings.extend(more_warnings);
                 warnings.sort();
                 warnings.dedup();

@@ -6,6 +6,7 @@ use super::render::{Renderer, Shape};
 use crate::evaluate::operator::Operator;
 use crate::request::cursor::Cursor;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::{Batch, EvalError, Scratch, Selection, Stats};
 use skald_logql::plan::{Direction, LogPlan};
 use skald_model::Timestamp;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 const BY_HASH: (u64, u64) = (0, 0);
 
 /// Where a page begins, and how much it may hold.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct PageRequest {
     pub(crate) from: Bound<Cursor>,
     pub(crate) shape: Shape,
@@ -33,7 +34,7 @@ pub(super) struct SharedPage {
     page: Arc<Mutex<Page>>,
 }
 
-pub(super) struct Paging {
+pub(crate) struct Paging {
     shared: SharedPage,
     /// The ranks that this state may add.
     start: Bound<Rank>,
@@ -80,6 +81,15 @@ impl SharedPage {
         self.page.lock().horizon
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.page.lock().bytes
+    }
+
+    /// See [`Page::append`].
+    pub(super) fn append(&self, other: Page) -> usize {
+        self.page.lock().append(other, &self.request)
+    }
+
     pub(super) fn finish(self) -> Page {
         let mut page = std::mem::take(&mut *self.page.lock());
         page.number(self.request.cursor());
@@ -113,6 +123,15 @@ impl SharedPage {
 }
 
 impl Paging {
+    /// Takes the entries of all states of its page.
+    pub(super) fn into_page(self) -> Page {
+        std::mem::take(&mut *self.shared.page.lock())
+    }
+
+    pub(super) fn append(&mut self, other: Page) {
+        self.charged_bytes += self.shared.append(other);
+    }
+
     /// The selected rows whose time and stream do not rule them out. Only those are hashed.
     fn in_reach(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let end = self.shared.horizon().map_or(self.end, Bound::Excluded);
@@ -157,7 +176,11 @@ impl Operator for Paging {
     }
 
     fn merge(&mut self, other: Self) -> Result<(), EvalError> {
-        self.charged_bytes += other.charged_bytes;
+        if Arc::ptr_eq(&self.shared.page, &other.shared.page) {
+            self.charged_bytes += other.charged_bytes;
+        } else {
+            self.append(other.into_page());
+        }
         Ok(())
     }
 

@@ -1,13 +1,14 @@
 //! The order of a page's entries.
 
 use crate::request::cursor::Cursor;
+use serde::{Deserialize, Serialize};
 use skald_model::Timestamp;
 
 /// A time and a stream's fingerprint. The entries that share them are a **tie**.
 pub(super) type Tie = (Timestamp, u64);
 
 /// Ascends in query order: all bits are flipped if the query goes backward.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Rank {
     pub(super) tie: Tie,
     /// Source and row, as in [`Operator::add`](crate::evaluate::operator::Operator::add). Comparable only within one listing of sources.

@@ -2,6 +2,7 @@
 
 use crate::queries::encode::{Html, object, text};
 use crate::request::cursor::Cursor;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::{Category, Entry};
 use std::io::Write;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 const ENTRY_BYTES: usize = 208;
 
 /// What an entry is rendered for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Shape {
     /// An answer whose streams have all labels.
     Merged,
@@ -19,6 +20,7 @@ pub(crate) enum Shape {
     Export,
 }
 
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Rendered {
     /// The object of its stream's labels. Shared with neighbouring entries that have the same.
     pub(crate) labels: Arc<[u8]>,

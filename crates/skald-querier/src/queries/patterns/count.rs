@@ -1,24 +1,36 @@
 //! The second pass over the lines, which counts each under a template.
 
+use super::PatternsPass;
 use super::kinds::KnownKinds;
 use super::sample::Sample;
 use super::selected::{Lines, place};
-use super::templates::Templates;
+use super::templates::{Template, Templates};
 use super::tokens::Tokens;
 use crate::evaluate::operator::{FrameRun, Operator};
+use crate::evaluate::{Laziness, Reading};
+use crate::queries::querier::Querier;
+use crate::queries::scan::Scanned;
+use crate::queries::sharing::{self, Job, Share, Task};
+use crate::request::caller::Caller;
+use crate::request::error::QueryError;
+use async_trait::async_trait;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use skald_block::{ColumnarFrame, FormatError};
 use skald_logql::exec::{Batch, EvalError, Selection, Stats};
 use skald_logql::plan::LogPlan;
-use skald_model::Timestamp;
+use skald_model::{TimeRange, Timestamp};
 use std::sync::Arc;
 
 /// Approximate size of one count in the map.
 const COUNT_BYTES: usize = 24;
+/// Number of unmatched lines sampled for learning more templates.
+const MISSED_LINES: usize = 1 << 13;
+const MISSED_MEMORY: usize = 2 << 20;
 
 /// The time buckets that lines are counted in.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Buckets {
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Buckets {
     /// Start of the first one, in nanoseconds.
     first: i64,
     /// Width, in nanoseconds.
@@ -41,7 +53,54 @@ impl Buckets {
     }
 }
 
-pub(super) struct Counting {
+#[derive(Clone)]
+pub(crate) struct CountJob {
+    plan: Arc<LogPlan>,
+    rounds: Arc<[Vec<Template>]>,
+    pub(super) templates: Arc<Templates>,
+    buckets: Buckets,
+}
+
+impl CountJob {
+    /// `rounds` has the templates of each round of learning.
+    pub(crate) fn new(plan: Arc<LogPlan>, rounds: Arc<[Vec<Template>]>, buckets: Buckets) -> Self {
+        CountJob { plan, templates: Arc::new(Templates::new(&rounds)), rounds, buckets }
+    }
+}
+
+#[async_trait]
+impl Job for CountJob {
+    type State = Counting;
+
+    fn task(&self) -> Task {
+        Task::Patterns(PatternsPass::Count { rounds: self.rounds.clone(), buckets: self.buckets })
+    }
+
+    fn range(&self) -> TimeRange {
+        self.plan.range()
+    }
+
+    fn empty(&self) -> Counting {
+        Counting::new(self.plan.clone(), self.templates.clone(), self.buckets, Sample::new(MISSED_LINES, MISSED_MEMORY))
+    }
+
+    async fn read(&self, querier: &Querier, caller: &Caller, share: &Share) -> Result<Scanned<Counting>, QueryError> {
+        let scan = querier.scan(caller, self.plan.clone(), self.range(), self.plan.direction(), share).await?;
+        let job = self.clone();
+        scan.read(Reading::of(self.plan.pipeline(), Laziness::Whole), move || job.empty()).await
+    }
+
+    fn encode(state: Counting) -> Option<Vec<u8>> {
+        sharing::encode(&state.finish())
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Option<Counting> {
+        let (counts, sample) = sharing::decode(bytes)?;
+        Some(Counting { counts, sample, ..self.empty() })
+    }
+}
+
+pub(crate) struct Counting {
     lines: Lines,
     templates: Arc<Templates>,
     buckets: Buckets,

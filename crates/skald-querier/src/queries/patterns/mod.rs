@@ -24,42 +24,43 @@ mod tests;
 mod tokens;
 mod vocabulary;
 
+pub(super) use count::CountJob;
+pub(super) use sampling::SampleJob;
+
 use crate::evaluate::operator::Operator;
-use crate::evaluate::{Laziness, Reading};
 use crate::queries::querier::Querier;
+use crate::queries::sharing::{Job, QueryText};
 use crate::request::caller::Caller;
 use crate::request::checks;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
-use crate::sources::unit::{Unit, units};
-use count::{Buckets, Counting, Counts};
+use count::{Buckets, Counts};
 use sample::Sample;
-use sampling::Sampling;
-use skald_logql::ast::{ArrangedLog, Expr, LogExpr};
+use serde::{Deserialize, Serialize};
+use skald_logql::ast::{ArrangedLog, Expr};
 use skald_logql::exec::Columns;
 use skald_logql::plan::{Direction, LogPlan, Params as PlanParams};
 use skald_model::{Level, Timestamp};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use templates::{Template, Templates};
 
-/// Lines that templates are learned from.
-const SAMPLE_LINES: usize = 1 << 15;
-const SAMPLE_MEMORY: usize = 8 << 20;
-/// Raw row bytes read for the sample. Up to the same amount again is read to cover the remaining streams.
-const SAMPLE_BYTES: u64 = 24 << 20;
-/// If a partial read yields fewer lines than this, the filter is selective and everything is read for the sample.
-const SAMPLE_LINES_MIN: usize = 1 << 12;
-/// Number of unmatched lines sampled for learning more templates.
-const MISSED_LINES: usize = 1 << 13;
-const MISSED_MEMORY: usize = 2 << 20;
 /// Another round is worthwhile if it would match more than one in this many lines.
 const GAIN_SHARE: u64 = 100;
 /// Maximum number of learning rounds.
 const ROUNDS_MAX: usize = 2;
 /// Minimum bucket width.
 const STEP_MIN: Duration = Duration::from_secs(10);
+
+const LOG_ONLY: QueryError = QueryError::Unsupported("only log selector is supported");
+
+/// A pass over the lines, as another querier is told of it.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum PatternsPass {
+    Sample { reads_all: bool },
+    Count { rounds: Arc<[Vec<Template>]>, buckets: Buckets },
+}
 
 /// A parsed patterns request.
 #[derive(Debug, Clone)]
@@ -123,17 +124,14 @@ impl Querier {
         checks::length(request.start, request.end, limits)?;
         let start = checks::lookback(request.start, request.end, limits, self.now())?;
         checks::selectors(&expr, limits)?;
-        let (Expr::Log(log) | Expr::Arranged(ArrangedLog { log, .. })) = expr else {
-            return Err(QueryError::Unsupported("only log selector is supported"));
-        };
+        if let Expr::Metric(_) = expr {
+            return Err(LOG_ONLY);
+        }
         let buckets = Buckets::new(start, whole_seconds(request.step.max(STEP_MIN)));
-        let (end, now) = (request.end, self.now());
+        let params = PlanParams { direction: Direction::Forward, now: self.now(), ..PlanParams::over(start, request.end) };
+        let query = QueryText { text: request.text, params };
         let (started, mut read) = (self.monotonic(), Read::default());
-        let mine = async {
-            let plan = caller.work().on_pool(move || plan(&log, start, end, now)).await?;
-            self.mine(caller, Arc::new(plan), buckets, request.shown, &mut read).await
-        };
-        let found = self.in_turn(caller, mine).await?;
+        let found = self.in_turn(caller, self.mine(caller, &query, buckets, request.shown, &mut read)).await?;
         let Read { warnings, mut stats } = read;
         stats.entries_returned = found.patterns.len() as u64;
         stats.exec_time = self.monotonic() - started;
@@ -144,23 +142,22 @@ impl Querier {
     async fn mine(
         &self,
         caller: &Caller,
-        plan: Arc<LogPlan>,
+        query: &QueryText,
         buckets: Buckets,
         shown: Shown,
         read: &mut Read,
     ) -> Result<Patterns, QueryError> {
-        let mut sources = self.sources(caller, plan.clone(), plan.range()).await?;
-        let units = units(&mut sources);
-        read.add(sources.warnings, &sources.stats);
-        let sample = self.sample(caller, &plan, &units, read).await?;
-        let mut rounds = vec![self.learn(caller, sample).await?];
+        let to_plan = query.clone();
+        let plan = Arc::new(caller.work().on_pool(move || plan(&to_plan)).await?);
+        let mut sampling = self.pass(caller, query, SampleJob { plan: plan.clone(), reads_all: false }, read).await?;
+        if sampling.is_too_small() {
+            sampling = self.pass(caller, query, SampleJob { plan: plan.clone(), reads_all: true }, read).await?;
+        }
+        let mut rounds = vec![self.learn(caller, sampling.finish()).await?];
         loop {
-            let templates = Arc::new(Templates::new(&rounds));
-            let new_state = {
-                let (plan, templates) = (plan.clone(), templates.clone());
-                move || Counting::new(plan.clone(), templates.clone(), buckets, Sample::new(MISSED_LINES, MISSED_MEMORY))
-            };
-            let (counts, sample) = self.read(caller, &plan, units.clone(), new_state, read).await?;
+            let job = CountJob::new(plan.clone(), rounds.clone().into(), buckets);
+            let templates = job.templates.clone();
+            let (counts, sample) = self.pass(caller, query, job, read).await?.finish();
             let missed: u64 = counts.iter().filter(|((pattern, _), _)| pattern.is_none()).map(|(_, lines)| lines).sum();
             let answer = finish(&templates, counts, buckets, shown);
             if rounds.len() == ROUNDS_MAX || missed < shown.lines_min {
@@ -176,38 +173,10 @@ impl Querier {
         }
     }
 
-    /// Samples a subset of `units`, chosen by position and stream. Falls back to all units if that yields too few lines.
-    async fn sample(&self, caller: &Caller, plan: &Arc<LogPlan>, units: &[Unit], read: &mut Read) -> Result<Sample, QueryError> {
-        let chosen = choose(units);
-        let part =
-            |wanted: bool| units.iter().zip(&chosen).filter(move |(_, chosen)| **chosen == wanted).map(|(unit, _)| unit.clone()).collect();
-        let mut sample = self.sample_of(caller, plan, part(true), read).await?;
-        if sample.len() < SAMPLE_LINES_MIN && sample.heap_bytes() < SAMPLE_MEMORY / 2 && chosen.contains(&false) {
-            sample.merge(self.sample_of(caller, plan, part(false), read).await?);
-        }
-        Ok(sample)
-    }
-
-    async fn sample_of(&self, caller: &Caller, plan: &Arc<LogPlan>, units: Vec<Unit>, read: &mut Read) -> Result<Sample, QueryError> {
-        let new_state = {
-            let plan = plan.clone();
-            move || Sampling::new(plan.clone(), Sample::new(SAMPLE_LINES, SAMPLE_MEMORY))
-        };
-        self.read(caller, plan, units, new_state, read).await
-    }
-
-    async fn read<S: Operator>(
-        &self,
-        caller: &Caller,
-        plan: &LogPlan,
-        units: Vec<Unit>,
-        new_state: impl Fn() -> S + Send + Sync + 'static,
-        read: &mut Read,
-    ) -> Result<S::Output, QueryError> {
-        let (reading, empty) = (Reading::of(plan.pipeline(), Laziness::Whole), new_state());
-        let (states, outcome) = self.reader(caller).evaluate(units, reading, new_state).await?;
-        read.add(outcome.warnings, &outcome.stats);
-        Ok(empty.finish_with(states)?)
+    async fn pass<J: Job>(&self, caller: &Caller, query: &QueryText, job: J, read: &mut Read) -> Result<J::State, QueryError> {
+        let (state, warnings, stats) = self.run(caller, query, job).await?.keep(caller.work());
+        read.add(warnings, &stats);
+        Ok(state)
     }
 
     async fn learn(&self, caller: &Caller, sample: Sample) -> Result<Vec<Template>, QueryError> {
@@ -245,43 +214,16 @@ impl Patterns {
     }
 }
 
-fn plan(log: &LogExpr, start: Timestamp, end: Timestamp, now: Timestamp) -> Result<LogPlan, QueryError> {
-    let params = PlanParams { direction: Direction::Forward, now, ..PlanParams::over(start, end) };
-    Ok(LogPlan::with_columns(log, &params, Columns::Names([Level::METADATA_NAME.to_owned()].into()))?)
+/// Plans a query so that it reads only lines and their levels.
+pub(super) fn plan(query: &QueryText) -> Result<LogPlan, QueryError> {
+    let (Expr::Log(log) | Expr::Arranged(ArrangedLog { log, .. })) = skald_logql::parse(&query.text)? else { return Err(LOG_ONLY) };
+    Ok(LogPlan::with_columns(&log, &query.params, Columns::Names([Level::METADATA_NAME.to_owned()].into()))?)
 }
 
 /// Nanoseconds of `step`, rounded up to whole seconds.
 fn whole_seconds(step: Duration) -> i64 {
     let seconds = step.as_secs() + u64::from(step.subsec_nanos() > 0);
     i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1_000_000_000)
-}
-
-/// Chooses units to sample: evenly spaced ones, then ones with streams not yet covered. Each set is limited by [`SAMPLE_BYTES`].
-fn choose(units: &[Unit]) -> Vec<bool> {
-    let total: u64 = units.iter().map(Unit::raw_bytes).sum();
-    let every = total.div_ceil(SAMPLE_BYTES).max(1) as usize;
-    let mut chosen: Vec<bool> = (0..units.len()).map(|at| at % every == every / 2).collect();
-    let mut streams: HashSet<u64> = HashSet::new();
-    for (unit, _) in units.iter().zip(&chosen).filter(|(_, chosen)| **chosen) {
-        streams.extend(streams_of(unit));
-    }
-    let mut left = SAMPLE_BYTES;
-    for (unit, chosen) in units.iter().zip(&mut chosen).filter(|(_, chosen)| !**chosen) {
-        if unit.raw_bytes() <= left && streams_of(unit).any(|stream| !streams.contains(&stream)) {
-            *chosen = true;
-            left -= unit.raw_bytes();
-            streams.extend(streams_of(unit));
-        }
-    }
-    chosen
-}
-
-fn streams_of(unit: &Unit) -> impl Iterator<Item = u64> {
-    let (one, several) = match unit {
-        Unit::Memory { labels, .. } => (Some(labels), &[][..]),
-        Unit::Block { runs, .. } => (None, runs.as_slice()),
-    };
-    one.into_iter().chain(several.iter().map(|run| &run.labels)).map(|labels| labels.fingerprint().0)
 }
 
 fn finish(templates: &Templates, counts: Counts, buckets: Buckets, shown: Shown) -> Patterns {

@@ -1,10 +1,11 @@
 //! A bounded sample of lines that does not depend on their arrival order.
 
 use super::tokens::BYTES_MAX;
+use serde::{Deserialize, Serialize};
 use skald_model::Level;
 use std::collections::BinaryHeap;
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Sampled {
     /// Pseudo-random sort key.
     rank: u64,
@@ -16,8 +17,8 @@ pub(super) struct Sampled {
 /// Keeps the lowest-ranked lines that fit within its limits.
 ///
 /// The result is independent of order: a line is evicted only if lower-ranked lines fill the sample, and more input cannot undo that.
-#[derive(Debug)]
-pub(super) struct Sample {
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Sample {
     lines_max: usize,
     bytes_max: usize,
     /// Max-heap by rank.

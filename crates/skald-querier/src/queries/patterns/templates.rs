@@ -3,12 +3,13 @@
 use super::tokens::Tokens;
 use super::vocabulary::Vocabulary;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use skald_logql::exec::LinePattern;
 use skald_model::Level;
 
 /// A pattern and the lines that may be counted under it.
-#[derive(Debug)]
-pub(super) struct Template {
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Template {
     pub(super) level: Level,
     pub(super) shape: u64,
     /// Index and hash of each fixed chunk.

@@ -5,9 +5,10 @@ use super::sampling::Sampling;
 use super::templates::Templates;
 use super::tokens::Tokens;
 use crate::evaluate::operator::Operator;
+use crate::queries::sharing::QueryText;
 use proptest::prelude::*;
-use skald_logql::ast::Expr;
 use skald_logql::exec::{Batch, LinePattern, Selection};
+use skald_logql::plan::Params;
 use skald_model::{Labels, Level, Rows, RowsBuilder, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 type Counts = BTreeMap<(Level, String), usize>;
 
 fn sampled<'a>(lines: impl IntoIterator<Item = &'a (Level, Vec<u8>)>) -> Vec<Sampled> {
-    let mut sample = Sample::new(super::SAMPLE_LINES, super::SAMPLE_MEMORY);
+    let mut sample = Sample::new(super::sampling::SAMPLE_LINES, super::sampling::SAMPLE_MEMORY);
     lines.into_iter().enumerate().for_each(|(n, (level, line))| sample.offer([0, 0, 0, n as u64], *level, line));
     sample.into_lines()
 }
@@ -153,8 +154,9 @@ proptest! {
 }
 
 fn plan() -> Arc<skald_logql::plan::LogPlan> {
-    let Expr::Log(log) = skald_logql::parse(r#"{app="x"} != "drop""#).expect("LogQL") else { unreachable!("it has no function") };
-    Arc::new(super::plan(&log, Timestamp::from_secs(100), Timestamp::from_secs(200), Timestamp(0)).expect("it compiles"))
+    let query =
+        QueryText { text: r#"{app="x"} != "drop""#.to_owned(), params: Params::over(Timestamp::from_secs(100), Timestamp::from_secs(200)) };
+    Arc::new(super::plan(&query).expect("it compiles"))
 }
 
 fn rows(range: std::ops::Range<i64>) -> Rows {

@@ -1,3 +1,5 @@
+mod windows;
+
 use crate::request::budget::BudgetError;
 use crate::request::caller::{Caller, QueryTags};
 use crate::request::query::QueryRequest;
@@ -187,7 +189,7 @@ fn the_byte_limit_holds_for_all_days_together() {
     let filtered = r#"sum(count_over_time({app=~".+"} |= "entry" [1h]))"#;
     let refused = ask(&world, request(filtered, 0, 240)).err().map(|error| error.to_string()).unwrap_or_default();
     assert!(refused.contains("(query: 800B, limit: 500B)"), "{refused}");
-    assert_eq!(world.querier.metrics().result_cache_misses.get(), 0, "no day was counted first");
+    assert_eq!(world.querier.metrics().result_cache_misses.get(), 1, "it is refused at its first day");
     assert_eq!(hours(&ask(&world, request(filtered, 0, 144)).expect("480 bytes")).len(), 60);
 }
 

@@ -53,7 +53,7 @@ impl QueryStats {
     pub(crate) fn write_json(&self, out: &mut Vec<u8>) {
         let secs = self.exec_time.as_secs_f64();
         let (bytes, lines) = (self.memory_bytes + self.object_bytes, self.memory_lines + self.object_lines);
-        let unused = CacheStats::default();
+        let unused = Cache(CacheStats::default());
         let per_second = |n: u64| if secs > 0.0 { (n as f64 / secs) as u64 } else { 0 };
         object!(out, {
             "summary": {
@@ -91,7 +91,7 @@ impl QueryStats {
                 "store": Store { head_bytes: self.memory_bytes, head_lines: self.memory_lines, ..Store::default() },
             },
             "cache": {
-                "chunk": unused, "index": unused, "result": self.cache, "statsResult": unused, "volumeResult": unused,
+                "chunk": unused, "index": unused, "result": Cache(self.cache), "statsResult": unused, "volumeResult": unused,
                 "seriesResult": unused, "labelResult": unused, "instantMetricResult": unused, "logResult": unused, "taskResult": unused,
             },
             "index": {
@@ -161,15 +161,19 @@ impl Member for Store {
     }
 }
 
-impl Member for CacheStats {
+/// A cache's stats under Loki's names.
+#[derive(Clone, Copy)]
+struct Cache(CacheStats);
+
+impl Member for Cache {
     fn write(&self, out: &mut Vec<u8>) {
         object!(out, {
-            "entriesFound": self.found,
-            "entriesRequested": self.requested,
-            "entriesStored": self.stored,
-            "bytesReceived": self.received_bytes,
-            "bytesSent": self.stored_bytes,
-            "requests": self.requests,
+            "entriesFound": self.0.found,
+            "entriesRequested": self.0.requested,
+            "entriesStored": self.0.stored,
+            "bytesReceived": self.0.received_bytes,
+            "bytesSent": self.0.stored_bytes,
+            "requests": self.0.requests,
             "downloadTime": 0,
             "queryLengthServed": 0,
         })

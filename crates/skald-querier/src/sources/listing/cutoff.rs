@@ -45,7 +45,7 @@ pub(crate) fn take(sources: &mut Sources, slice: TimeRange) -> Sources {
     let streams: Vec<StreamSources> = sources.streams.iter().filter_map(within).collect();
     let steps = streams.iter().map(|stream| 1 + stream.runs.len()).sum();
     let (warnings, stats) = (std::mem::take(&mut sources.warnings), std::mem::take(&mut sources.stats));
-    Sources { objects: sources.objects.clone(), streams, steps, warnings, stats, ..Sources::default() }
+    Sources { objects: sources.objects.clone(), streams, slice: Some(slice), steps, warnings, stats, ..Sources::default() }
 }
 
 /// The time by which `limit` rows are reached, in runs given as first time, last time and row count.

@@ -12,10 +12,10 @@ use crate::sources::{Piece, RunLocation, RunSource, Sources, StreamSources};
 use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
 use skald_block::StreamTotals;
-use skald_model::{DiskId, GenerationPart, Labels, Rows, TimeRange};
+use skald_model::{GenerationPart, Labels, Rows, TimeRange};
 use skald_rpc::SelectedRows;
 use skald_store::Table;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::Arc;
 use tracing::instrument;
@@ -36,8 +36,6 @@ pub(super) struct SourceList {
     /// Numbers of the streams, by [`Labels::wide_fingerprint`] of their stored labels, and the number of their tenant.
     by_labels: FxHashMap<(u128, usize), usize>,
     pub(super) sources: Sources,
-    /// Line bytes that the filters rule out, by the ingester that flushed them.
-    ruled_out: BTreeMap<Option<DiskId>, u64>,
     held: MemoryReservation,
 }
 
@@ -58,14 +56,19 @@ pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: T
 
 impl SourceList {
     pub(super) fn new(budget: &Budget) -> Self {
-        SourceList { by_labels: FxHashMap::default(), sources: Sources::default(), ruled_out: BTreeMap::new(), held: budget.hold_nothing() }
+        SourceList { by_labels: FxHashMap::default(), sources: Sources::default(), held: budget.hold_nothing() }
     }
 
     /// A copy of a list of chunks. Their rows stay charged to this one.
     pub(super) fn copy(&self, budget: &Budget) -> Result<Self, QueryError> {
         let sources = Sources { streams: self.sources.streams.clone(), steps: self.sources.steps, ..Sources::default() };
         let held = budget.hold(sources.steps as u64 * RUN_BYTES)?;
-        Ok(SourceList { by_labels: self.by_labels.clone(), sources, ruled_out: BTreeMap::new(), held })
+        Ok(SourceList { by_labels: self.by_labels.clone(), sources, held })
+    }
+
+    /// Drops the chunks that do not reach into `range`.
+    pub(super) fn keep_chunks_in(&mut self, range: TimeRange) {
+        self.sources.streams.iter_mut().for_each(|stream| stream.runs.retain(|run| range.overlaps(run.min, run.max)));
     }
 
     /// Adds the chunks that the ingesters sent.
@@ -113,8 +116,6 @@ impl SourceList {
     }
 
     pub(super) fn finish(mut self) -> Sources {
-        // Nobody compares what the filters rule out, and replicas must not add up.
-        self.sources.ruled_out_bytes = self.ruled_out.remove(&None).unwrap_or(0) + self.ruled_out.into_values().max().unwrap_or(0);
         self.sources.held.push(self.held);
         self.sources
     }
@@ -142,7 +143,6 @@ impl SourceList {
         let Matched { open, streams: chosen, has_all, mut sifted, mut held } = matched;
         self.sources.stats.blocks_matched += sifted.blocks;
         self.sources.stats.blocks_skipped += sifted.blocks;
-        *self.ruled_out.entry(open.object.name.disk()).or_default() += sifted.line_bytes;
         let places = sifted.places.take().unwrap_or_else(|| (0..chosen.numbers.len()).collect());
         let (object, known, copies) = (self.sources.objects.len(), self.sources.streams.len(), tenant.in_memory.copies_in(&open));
         let (min, max) = open.footer.summary.time_span();

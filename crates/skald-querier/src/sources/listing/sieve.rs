@@ -28,8 +28,6 @@ pub(crate) struct Sifted {
     pub(crate) places: Option<Vec<usize>>,
     /// The blocks that have selected rows in the range, but no match.
     pub(super) blocks: u64,
-    /// Line bytes of those rows.
-    pub(super) line_bytes: u64,
 }
 
 impl Sieve {
@@ -84,13 +82,13 @@ impl Sifted {
     }
 
     fn of(footer: &Footer, streams: &[u32], passing: Vec<bool>, range: TimeRange) -> Self {
-        let (mut places, mut blocks, mut line_bytes) = (Vec::new(), 0, 0);
+        let (mut places, mut blocks) = (Vec::new(), 0);
         if streams.len() == footer.stream_count as usize && range.covers(footer.summary.min_time, footer.summary.max_time) {
             // All of the object is selected, so only the blocks that pass have to be looked at.
-            (blocks, line_bytes) = (footer.blocks.len() as u64, footer.summary.line_bytes);
+            blocks = footer.blocks.len() as u64;
             for (block, _) in footer.blocks.iter().zip(&passing).filter(|(_, passes)| **passes) {
                 places.extend(places_in(std::slice::from_ref(block), streams));
-                (blocks, line_bytes) = (blocks - 1, line_bytes - u64::from(block.line_bytes));
+                blocks -= 1;
             }
         } else {
             for (block, of_block) in footer.blocks_with(streams) {
@@ -98,14 +96,11 @@ impl Sifted {
                     places.extend(of_block);
                     continue;
                 }
-                let runs = streams[of_block].iter().filter_map(|stream| block.run_of(*stream));
-                let bytes = runs.filter(|run| range.overlaps(run.min_time, run.max_time)).map(|run| u64::from(run.line_bytes));
-                if let Some(bytes) = bytes.reduce(|sum, bytes| sum + bytes) {
-                    (blocks, line_bytes) = (blocks + 1, line_bytes + bytes);
-                }
+                let mut runs = streams[of_block].iter().filter_map(|stream| block.run_of(*stream));
+                blocks += u64::from(runs.any(|run| range.overlaps(run.min_time, run.max_time)));
             }
         }
         places.dedup();
-        Sifted { passing, places: Some(places), blocks, line_bytes }
+        Sifted { passing, places: Some(places), blocks }
     }
 }

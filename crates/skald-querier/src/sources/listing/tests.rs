@@ -142,25 +142,23 @@ fn a_name_is_a_label_or_metadata_block_by_block() {
 #[test]
 fn of_the_replicas_that_the_filters_leave_one_is_read() {
     let found = sources(&world(3, 100, Limits::default()), NEEDLE, between(0, 10)).expect("readable");
-    assert_eq!((runs(&found), found.stats.duplicates, found.line_bytes(TimeRange::ALL)), (vec![("07", 5, 5)], 10, 4000));
+    assert_eq!((runs(&found), found.stats.duplicates, found.line_bytes(TimeRange::ALL)), (vec![("07", 5, 5)], 10, 100));
 }
 
 #[test]
-fn the_limit_on_bytes_counts_what_the_filters_rule_out() {
-    for (range, bytes) in [(between(0, 10), 4000), (between(5, 10), 2000)] {
-        let is_refused = |max| {
-            let world = world(1, 100, Limits { max_query_bytes_read: ByteSize(max), ..Limits::default() });
-            sources(&world, NEEDLE, range).is_err()
-        };
-        assert_eq!([bytes - 1, bytes].map(is_refused), [true, false]);
-    }
+fn the_limit_on_bytes_leaves_out_what_the_filters_rule_out() {
+    let is_refused = |max| {
+        let world = world(1, 100, Limits { max_query_bytes_read: ByteSize(max), ..Limits::default() });
+        sources(&world, NEEDLE, between(0, 10)).is_err()
+    };
+    assert_eq!([99, 100].map(is_refused), [true, false]);
 }
 
 proptest! {
     #![proptest_config(skald_testkit::property(64))]
 
     #[test]
-    fn the_filters_leave_every_match_and_account_for_the_rest(
+    fn the_filters_leave_every_match(
         block_bytes in 20usize..900,
         (start, len) in (0i64..10, 1i64..10),
         pods in r"\.\+|0\[0-9\]|\.\[137\]|07|1\.",
@@ -175,9 +173,6 @@ proptest! {
         if !stages.contains("nowhere") && range.contains(Timestamp(wanted.1)) {
             let with_match = of_all.iter().rfind(|(pod, min, _)| *pod == wanted.0 && *min <= wanted.1);
             prop_assert!(with_match.is_none_or(|run| of_found.contains(run)), "{:?}", of_found);
-        }
-        if !stages.contains("trace") {
-            prop_assert_eq!(found.line_bytes(TimeRange::ALL), all.line_bytes(TimeRange::ALL));
         }
     }
 }

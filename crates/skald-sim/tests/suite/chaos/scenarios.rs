@@ -1,7 +1,7 @@
 //! Scripted failures. Each needs several faults in the right order, which random plans almost never draw. The ledger checks the answers as it does for a plan.
 
-mod fragments;
 mod mishaps;
+mod shares;
 
 use super::HEALS_WITHIN;
 use super::ledger::Ledger;

@@ -3,11 +3,12 @@ use super::super::learn::learn;
 use super::super::sample::Sample;
 use super::super::templates::Templates;
 use crate::evaluate::operator::{FrameRun, Operator};
+use crate::queries::sharing::QueryText;
 use crate::testing::{World, tenant};
 use skald_block::{Codec, Decoder, Extent, WriterOptions};
 use skald_config::{Config, Limits};
-use skald_logql::ast::Expr;
 use skald_logql::exec::{Batch, Selection};
+use skald_logql::plan::Params;
 use skald_model::{Level, RowsBuilder, TimeRange, Timestamp};
 use skald_store::ObjectStore;
 use skald_testkit::{InlinePool, SeededRandom, labels};
@@ -24,8 +25,8 @@ async fn check(lines: &[Vec<u8>], learned: usize) -> u64 {
     }
     (0..learned).for_each(|row| sample.offer([0, 0, 0, row as u64], level(row), &lines[row]));
     let (templates, stream) = (Arc::new(Templates::new(&[learn(&sample.into_lines())])), (labels(&[("app", "x")]), rows.finish()));
-    let Ok(Expr::Log(log)) = skald_logql::parse(r#"{app="x"}"#) else { unreachable!("it is a selector") };
-    let plan = Arc::new(super::super::plan(&log, Timestamp::from_secs(3), Timestamp::from_secs(9999), Timestamp(0)).expect("it compiles"));
+    let query = QueryText { text: r#"{app="x"}"#.to_owned(), params: Params::over(Timestamp::from_secs(3), Timestamp::from_secs(9999)) };
+    let plan = Arc::new(super::super::plan(&query).expect("it compiles"));
     // Each line has a bucket of its own.
     let new = || Counting::new(plan.clone(), templates.clone(), Buckets::new(Timestamp(0), 1_000_000_000), Sample::new(8, 1 << 20));
     let (mut by_text, mut by_kind, mut taken, batch) = (new(), new(), 0, Batch::new(&stream.0, &stream.1));

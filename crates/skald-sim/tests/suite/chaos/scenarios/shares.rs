@@ -1,11 +1,11 @@
-//! Scripted failures of a querier that is given fragments.
+//! Scripted failures of a querier that is given shares.
 
 use super::{SETTLES, Stage, play};
 use crate::chaos::SPREAD;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use skald_config::{ByteSize, Config, Limits};
 use skald_model::seam::Clock;
-use skald_sim::cluster::Machine;
+use skald_sim::cluster::{Damage, Machine};
 use skald_store::Fault;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,10 +24,12 @@ async fn peer(stage: &Stage, configure: fn(&mut Config)) -> Arc<Machine> {
         assert!(stage.push().await);
         stage.cluster.sleep(SETTLES).await;
     }
+    // Nothing has named the times of the objects before.
+    stage.ledger.count("reader", &stage.front, "").await;
     peer
 }
 
-/// Counts with all words at once. Returns whether the peer has counted any fragment so far, and whether any was taken back.
+/// Counts with all words at once. Returns whether the peer has counted any share so far, and whether any was taken back.
 async fn count(stage: &Stage, words: &[&str]) -> [bool; 2] {
     let counts = join_all(words.iter().map(|word| stage.ledger.count("reader", &stage.front, word))).await;
     assert!(counts.iter().all(Option::is_some), "answers are complete: {counts:?}");
@@ -35,7 +37,7 @@ async fn count(stage: &Stage, words: &[&str]) -> [bool; 2] {
 }
 
 #[test]
-fn a_querier_hangs_on_a_fragment() {
+fn a_querier_hangs_on_a_share() {
     play(async |stage, _| {
         let peer = peer(stage, |_| ()).await;
         assert_eq!(count(stage, &WORDS[..1]).await, [true, false]);
@@ -47,7 +49,7 @@ fn a_querier_hangs_on_a_fragment() {
 }
 
 #[test]
-fn a_querier_has_no_memory_for_a_fragment() {
+fn a_querier_has_no_memory_for_a_share() {
     play(async |stage, _| {
         peer(stage, |config| config.querier.query_memory_budget = ByteSize(1)).await;
         assert_eq!(count(stage, &WORDS[..1]).await, [false, true]);
@@ -55,10 +57,25 @@ fn a_querier_has_no_memory_for_a_fragment() {
 }
 
 #[test]
-fn a_querier_is_busy_with_other_fragments() {
+fn shares_wait_for_a_busy_querier() {
     play(async |stage, _| {
         peer(stage, |config| config.querier.max_concurrent = 1).await;
         stage.cluster.bucket.inject(Fault::Slow(Duration::from_millis(100)).always());
-        assert_eq!(count(stage, &WORDS).await, [true, true]);
+        assert_eq!(count(stage, &WORDS).await, [true, false]);
+    });
+}
+
+#[test]
+fn a_querier_that_dies_in_its_share_costs_no_lines() {
+    play(async |stage, _| {
+        let peer = peer(stage, |_| ()).await;
+        stage.cluster.bucket.inject(Fault::Slow(Duration::from_millis(500)).always());
+        let kill = async {
+            stage.cluster.sleep(Duration::from_millis(250)).await;
+            peer.end(Damage::None);
+        };
+        let (lines, ()) = join(stage.ledger.ask("reader", &stage.front), kill).await;
+        assert!(lines.is_some(), "the answer is complete");
+        assert_eq!(stage.front.counter(TAKEN_BACK), Some(1));
     });
 }

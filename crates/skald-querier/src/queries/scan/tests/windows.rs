@@ -1,0 +1,71 @@
+//! Days with too many objects for one batch.
+
+use super::*;
+
+const MINUTE: i64 = HOUR / 60;
+
+/// An object for each minute, with an entry of each of `streams`. Every tenth also has the stream 9999.
+fn large_day(minutes: i64, streams: usize, limits: Limits) -> World {
+    let mut world = World::new(Config::default(), limits);
+    for minute in 0..minutes {
+        let numbers = (0..streams).chain((minute % 10 == 0).then_some(9999));
+        let streams: Vec<_> = numbers.map(|number| (stream(number), rows(&[(minute * MINUTE + 1, "an entry")]))).collect();
+        world.store(&tenant("t"), &streams, 1 << 20);
+    }
+    world
+}
+
+#[test]
+fn ten_times_the_windows_take_no_more_memory() {
+    let peak = |minutes: i64| {
+        let world = large_day(minutes, 10, Limits::default());
+        let caller = caller(&world);
+        let answer = block_on(world.querier.query(&caller, request(HOURLY, 0, 24))).expect("answered");
+        assert_eq!(hours(&answer).len() as i64, minutes * 10 + minutes / 10);
+        caller.work().budget().peak()
+    };
+    let (few, many) = (peak(40), peak(400));
+    assert!(many <= few * 11 / 10, "{many} bytes against {few}");
+}
+
+#[test]
+fn the_index_of_a_large_day_is_asked_once_and_rules_out_objects() {
+    let world = large_day(100, 1, Limits::default());
+    world.index(&tenant("t"));
+    for (app, objects) in [("9999", 10), ("0000", 100)] {
+        let answer = ask(&world, request(&format!("count_over_time({{app=`{app}`}}[1h])"), 0, 24)).expect("answered");
+        assert_eq!((hours(&answer).len() as u64, answer.stats.footers, answer.stats.index.tables), (objects, objects, 1));
+    }
+}
+
+#[test]
+fn only_the_window_of_a_late_object_is_listed_again() {
+    let mut world = large_day(50, 1, Limits::default());
+    let count = |world: &World| ask(world, request(HOURLY, 0, 24)).map(|answer| (hours(&answer).len(), answer.stats.footers));
+    assert_eq!(count(&world).expect("answered"), (55, 50));
+    assert_eq!(count(&world).expect("answered"), (55, 0));
+    world.store(&tenant("t"), &[(stream(0), rows(&[(7 * MINUTE + 2, "late")]))], 100);
+    assert_eq!(count(&world).expect("answered"), (56, 2));
+}
+
+#[test]
+fn an_unreadable_object_of_a_large_day_is_named_in_every_answer() {
+    let world = large_day(40, 1, Limits::default());
+    let object = block_on(world.store.list("t/")).expect("it is in memory").remove(5);
+    block_on(world.store.put(&object.name, vec![0; object.size as usize].into())).expect("it is in memory");
+    for _ in 0..2 {
+        let answer = ask(&world, request(HOURLY, 0, 24)).expect("answered");
+        assert_eq!((hours(&answer).len(), answer.warnings.len()), (43, 1));
+        assert!(answer.warnings[0].contains(&object.name), "{:?}", answer.warnings);
+    }
+}
+
+#[test]
+fn the_byte_limit_counts_only_what_is_read() {
+    let world = large_day(100, 1, Limits { max_querier_bytes_read: ByteSize(500), ..Limits::default() });
+    let lines = |text| ask(&world, request(text, 0, 24)).map(|answer| hours(&answer).len()).ok();
+    assert_eq!(lines(HOURLY), Some(110), "directories have the counts");
+    assert_eq!(lines(r#"{app=~".+"} |= "nowhere""#), Some(0), "filters rule out all blocks");
+    assert_eq!(lines(r#"{app=~".+"} |= "entry""#), Some(5), "it stops at its limit");
+    assert_eq!(lines(r#"{app=~".+"} != "entry""#), None, "it reads all 880 bytes");
+}
