@@ -11,6 +11,7 @@ use std::time::Duration;
 /// Borders are multiples of this.
 pub(super) const STEP: Duration = Duration::from_secs(600);
 const STEP_NS: i64 = STEP.as_nanos() as i64;
+const MINUTE_NS: i64 = 60_000_000_000;
 /// The lengths of a large tenant's windows. Those of a small one end wherever enough uploads have gathered.
 const LENGTHS: [i64; 4] = [STEP_NS, 2 * STEP_NS, 3 * STEP_NS, 6 * STEP_NS];
 /// The usual number of copies of an entry.
@@ -114,6 +115,11 @@ fn merges(waiting: &[&Slice], mut window: TimeRange, memory: u64) -> Vec<Vec<Sli
         if fitting(&sources, memory) < sources.len() {
             // A third is left for those that cross the cut.
             end = sources[fitting(&sources, memory / 3 * 2) - 1].span().end;
+            // Queries divide their work at whole minutes that no large object crosses.
+            let minute = round_down(end, MINUTE_NS);
+            if sources[fitting(&sources, memory / 3) - 1].span().end <= minute {
+                end = minute;
+            }
             sources = slices_in(TimeRange::new(window.start, end));
         }
         if sources.is_empty() {
@@ -152,7 +158,11 @@ fn round_up(at: Timestamp, length: i64) -> Timestamp {
     Timestamp(at.0.saturating_add((length - at.0.rem_euclid(length)) % length))
 }
 
+fn round_down(at: Timestamp, length: i64) -> Timestamp {
+    Timestamp(at.0.saturating_sub(at.0.rem_euclid(length)))
+}
+
 /// The last possible border up to `at`.
 pub(super) fn border_before(at: Timestamp) -> Timestamp {
-    Timestamp(at.0.saturating_sub(at.0.rem_euclid(STEP_NS)))
+    round_down(at, STEP_NS)
 }

@@ -198,8 +198,8 @@ fn a_window_with_more_sources_than_fit_into_memory_is_merged_in_stretches_and_pu
     bucket.merge();
     let history = bucket.run(Snapshot::read(bucket.store.as_ref(), &bucket.table)).expect("memory works").history;
     let sources: Vec<usize> = history.steps().map(|(_, step)| step.removed.len()).collect();
-    // The second manifest joins the two small results.
-    assert!(matches!(sources[..], [500..=800, 500..=800, 2]) && bucket.files("manifest") == 2, "{sources:?}");
+    // The cut is after five whole minutes. The second manifest joins the two small results.
+    assert!(matches!(sources[..], [650, 650, 2]) && bucket.files("manifest") == 2, "{sources:?}");
     bucket.check(&all);
 }
 
