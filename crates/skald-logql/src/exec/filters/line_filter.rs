@@ -8,7 +8,6 @@ use crate::regex::{Piece, Simple, simplify};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use memchr::memmem;
 use regex::bytes::Regex;
-use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
 use std::ops::Range;
 
 /// Prefilters shorter than this hit nearly every line and cost more than they save.
@@ -248,7 +247,7 @@ fn prefilter(probe: &Probe) -> Option<Searcher> {
     pattern::compile(&branches?.join("|")).ok().map(Searcher::Folded)
 }
 
-/// Matches any of `texts` case-insensitively, by comparing lowercased characters.
+/// Matches any of `texts` case-insensitively.
 fn folded_regex(texts: &[String]) -> Result<Regex, String> {
     let mut texts: Vec<&String> = texts.iter().collect();
     texts.sort_by_key(|text| text.len());
@@ -258,30 +257,7 @@ fn folded_regex(texts: &[String]) -> Result<Regex, String> {
 
 /// A case-insensitive pattern for `text`.
 pub(crate) fn folded_pattern(text: &str) -> String {
-    text.chars().map(folded_class).collect()
-}
-
-fn folded_class(c: char) -> String {
-    let lower = lower(c);
-    let mut class = ClassUnicode::new([ClassUnicodeRange::new(lower, lower), ClassUnicodeRange::new(c, c)]);
-    if class.try_case_fold_simple().is_err() {
-        return regex::escape(&lower.to_string());
-    }
-    let members: Vec<char> =
-        class.iter().flat_map(|range| range.start()..=range.end()).filter(|member| self::lower(*member) == lower).collect();
-    match members.as_slice() {
-        [] | [_] => regex::escape(&lower.to_string()),
-        members => format!("[{}]", members.iter().collect::<String>()),
-    }
-}
-
-/// Lowercases `c`, unless that would produce several characters.
-fn lower(c: char) -> char {
-    let mut lower = c.to_lowercase();
-    match (lower.next(), lower.next()) {
-        (Some(lower), None) => lower,
-        _ => c,
-    }
+    format!("(?i:{})", regex::escape(text))
 }
 
 impl LineTest {

@@ -5,7 +5,7 @@ use super::*;
 use proptest::prelude::*;
 
 /// `@` stands for the pattern.
-const FILTERS: [&str; 3] = ["|~ `@`", "| pattern `<a>` | a=~`@`", "| pattern `<a>` | drop a=~`@` | a=``"];
+const FILTERS: [&str; 3] = ["|~ `@`", "| pattern `<a>` | a=~`@`", "| pattern `<a>` | drop a=~`@` | line_format `<{{.a}}>` |= `<>`"];
 
 fn passes(stages: &str, line: &str) -> bool {
     !entries(stages, line.as_bytes(), Rewrites::ALL).is_empty()
@@ -17,6 +17,20 @@ fn a_caseless_text_with_spaces_and_digits_matches_anywhere() {
         let line = "write failed\nDisk Full on SDA1";
         assert!(passes(&format!("| pattern `<a>` | a=~`{pattern}`"), line), "{pattern}");
         assert!(!passes(&format!("| pattern `<a>` | a!~`{pattern}`"), line), "{pattern}");
+    }
+}
+
+#[test]
+fn a_letter_with_two_lower_cases_matches_all_its_forms() {
+    for forms in [["οδος 1", "ΟΔΟΣ 1", "οδοσ 1"], ["οδος", "ΟΔΟΣ", "οδοσ"], ["5 \u{b5}s", "5 \u{3bc}s", "5 \u{39c}S"]]
+    {
+        for text in forms {
+            for filter in FILTERS {
+                let stages = filter.replace('@', &format!("(?i){text}"));
+                assert!(forms.iter().all(|line| passes(&stages, line)), "{stages}");
+                assert!(!passes(&stages, "οδον 1, 5 ms"), "{stages}");
+            }
+        }
     }
 }
 

@@ -58,7 +58,7 @@ fn operands_that_match_everything_are_discarded() {
 }
 
 #[test]
-fn case_is_folded_by_lower_case() {
+fn case_is_folded_beyond_ascii() {
     check(LineOp::Regex, &["(?i)kelvin"], &["KELVIN", "\u{212a}elvin", "elvin"], &[0, 1]);
     check(LineOp::Regex, &["(?i)ünï"], &["ÜNÏ", "üni"], &[0]);
     check(LineOp::Regex, &["(?i)error|warn"], &["an ERRor", "Warn", "eror"], &[0, 1]);
