@@ -45,6 +45,18 @@ fn the_command_line_prints_them_in_order_also_in_pages_sorted_and_as_context() {
 }
 
 #[test]
+fn a_match_stays_between_its_neighbours_when_a_stage_changes_its_stream_labels() {
+    let (server, lines) = with_trace();
+    for stages in ["drop job", "keep detected_level", "label_format job=`other`", "drop job | sort by (detected_level)"] {
+        let query = format!("{QUERY} |= `frame 20.` | {stages} | context before 3 after 3");
+        let mut want = lines[17..24].to_vec();
+        assert_eq!(printed(&server, "a", &[&query, "--forward"]), want, "{stages}");
+        want.reverse();
+        assert_eq!(printed(&server, "a", &[&query]), want, "{stages}");
+    }
+}
+
+#[test]
 fn they_stay_in_order_through_export_import_and_merge() {
     let (mut server, lines) = with_trace();
     assert_eq!(exported(&server, "a"), lines);

@@ -124,10 +124,11 @@ impl PreparedQuery<'_> {
             QueryResult::Entries(entries) => entries,
             QueryResult::Samples(samples) => return samples::print(&samples, self.cli, console),
         };
-        let rank = |entry: &Entry| entry.labels.get("__rank__").and_then(|rank| rank.parse::<u64>().ok());
-        match entries.iter().all(|entry| rank(entry).is_some()) {
-            true => entries.sort_by_cached_key(rank),
-            false => entries.sort_by_key(|entry| if *forward { entry.at.0 } else { !entry.at.0 }),
+        let number = |entry: &Entry, name: &str| entry.labels.get(name).and_then(|value| value.parse::<u64>().ok());
+        let time = |entry: &Entry| if *forward { entry.at.0 } else { !entry.at.0 };
+        match entries.iter().all(|entry| number(entry, "__rank__").is_some()) {
+            true => entries.sort_by_cached_key(|entry| number(entry, "__rank__")),
+            false => entries.sort_by_cached_key(|entry| (time(entry), number(entry, "__order__"))),
         }
         EntryPrinter::new(self.cli, shown, query, console).print(&entries, console)
     }

@@ -144,7 +144,9 @@ impl ContextSearch {
     }
 
     pub fn finish(self) -> LogEntries {
-        LogEntries::in_order(self.done)
+        let mut entries = LogEntries::in_order(self.done);
+        entries.number_split_ties();
+        entries
     }
 }
 

@@ -10,6 +10,9 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+/// The label with an entry's place in the answer, where its time and stream do not tell it.
+const ORDER: &str = "__order__";
+
 /// What a log query asks for.
 #[derive(Debug)]
 pub(crate) struct LogRequest {
@@ -274,6 +277,19 @@ impl LogEntries {
         LogEntries { entries }
     }
 
+    /// Numbers the entries of one stream and time if stages have left them different stream labels, since grouping loses their order.
+    pub(super) fn number_split_ties(&mut self) {
+        let mut first = 1;
+        for tie in self.entries.chunk_by_mut(|one, other| one.timestamp == other.timestamp && one.rank.stream == other.rank.stream) {
+            if tie.iter().any(|entry| entry.stream != tie[0].stream) {
+                for (offset, entry) in tie.iter_mut().enumerate() {
+                    entry.mark(ORDER, &(first + offset).to_string());
+                }
+            }
+            first += tie.len();
+        }
+    }
+
     pub fn len(&self) -> usize {
         self.entries.len()
     }
@@ -318,5 +334,32 @@ impl LogEntries {
             streams[at].entries.push(LogEntry { timestamp: kept.timestamp, line: kept.line.clone(), metadata, parsed });
         }
         by_text.into_values().map(|at| std::mem::take(&mut streams[at])).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(time: i64, stream: u64, row: u64, pod: &str) -> RankedEntry {
+        RankedEntry {
+            rank: Rank { time, stream, source: 0, row },
+            timestamp: Timestamp(time),
+            line: Vec::new(),
+            stream: Arc::new(LabelSet::from_pairs(vec![("pod".to_owned(), pod.to_owned())])),
+            metadata: Arc::default(),
+            parsed: Arc::default(),
+        }
+    }
+
+    #[test]
+    fn only_ties_that_grouping_would_split_are_numbered() {
+        let whole = [entry(1, 0, 0, "x"), entry(1, 0, 1, "x")];
+        let split = [entry(2, 0, 2, "x"), entry(2, 0, 3, "changed")];
+        let alone = [entry(2, 1, 0, "y"), entry(3, 1, 1, "changed")];
+        let mut found = LogEntries::in_order([whole, split, alone].concat());
+        found.number_split_ties();
+        let numbers = Vec::from_iter(found.entries.iter().map(|entry| entry.parsed.get(ORDER)));
+        assert_eq!(numbers, [None, None, Some("3"), Some("4"), None, None]);
     }
 }
