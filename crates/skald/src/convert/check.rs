@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Bounds beyond which no setting lies, and within which the loader reads any.
 const DEPTH_MAX: usize = 12;
 const NAME_LEN_MAX: usize = 200;
-const NO_SUCH_KEY: &str = "Skald has no such key";
+pub const NO_SUCH_KEY: &str = "Skald has no such key";
 
 /// Takes back the settings that the loader refuses, those that are commented out too. Their keys become unsupported. Returns the
 /// settings of which only the name can be judged, since variables decide their values.

@@ -30,6 +30,7 @@ const PLACES: &[(&str, &str)] = &[
 
 const WRITERS: &str = "chart.singleBinary write ingester loki";
 const AT_THE_SWITCH: &str = "it has Loki's hosts: change them, or wait for the switch";
+const NO_GATEWAY: &str = "Skald needs no gateway";
 const NEEDS_TOKENS: &str = "give each user a token from `skald token`";
 
 /// Why the other values are not mapped; `true` if somebody may miss them. The first pattern that fits counts.
@@ -45,7 +46,10 @@ const OTHERS: &[(&str, bool, &str)] = &[
     ("chart.ruler.directories", true, "upload the rules with `skald rules`"),
     ("chart.enterprise", true, "Skald does not have this feature"),
     ("chart.monitoring", true, "see monitoring in Skald's values"),
-    ("chart.gateway", false, "Skald needs no gateway"),
+    ("chart.gateway.enabled replicas autoscaling deploymentStrategy image resources containerPort service ingress", false, NO_GATEWAY),
+    ("chart.gateway.nginxConfig verboseLogging annotations podAnnotations podLabels extraContainers extraVolume*", false, NO_GATEWAY),
+    ("chart.gateway.affinity nodeSelector tolerations topologySpreadConstraints priorityClassName dnsConfig", false, NO_GATEWAY),
+    ("chart.gateway.lifecycle *Probe *ecurityContext terminationGracePeriodSeconds maxUnavailable", false, NO_GATEWAY),
     ("chart.minio", false, "Loki's own MinIO goes with its release"),
     ("chart.*Cache memcached*", false, "caches are built in"),
     ("chart.lokiCanary test rollout_operator", false, "the chart has its own parts"),

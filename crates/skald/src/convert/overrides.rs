@@ -1,5 +1,6 @@
 //! Whether all places from which Loki may take a period were seen.
 
+use super::check::NO_SUCH_KEY;
 use super::conversion::{Conversion, Fate, UNKNOWN, is_off, is_within};
 use super::helm::CHART;
 use super::input::{Key, OverridesSource, has_variable};
@@ -52,7 +53,8 @@ pub fn unread_source(conversion: &Conversion) -> Option<String> {
 fn may_hide_periods(conversion: &Conversion, key: &Key, why: &str) -> bool {
     let value = key.value.to_string();
     if key.path[0] == "overrides" {
-        return key.path.iter().skip(2).any(|name| HINT.is_match(name));
+        // An unknown key may be a period under another name.
+        return why == UNKNOWN || why == NO_SUCH_KEY || key.path.iter().skip(2).any(|name| HINT.is_match(name));
     }
     if is_within(&key.path, OTHER_CONFIG) {
         return !conversion.input.has_config;
