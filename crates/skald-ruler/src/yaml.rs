@@ -44,7 +44,17 @@ pub(crate) fn read_first<T: DeserializeOwned>(text: &str) -> Result<(T, Option<(
 fn read_strictly<T: DeserializeOwned>(text: &str) -> Result<T, Finding> {
     serde_saphyr::from_str_with_options(text, skald_config::yaml_options(DEPTH_MAX)).map_err(|error| {
         let (place, message) = skald_config::yaml_error(&error);
-        Finding { place, message }
+        Finding { place, message: exceeded_limit(&message).unwrap_or(message) }
+    })
+}
+
+/// Says in plain words which limit a message of the parser is about, if any.
+fn exceeded_limit(message: &str) -> Option<String> {
+    let (_, breach) = message.split_once("budget breached: ")?;
+    Some(match breach.split(' ').next()? {
+        "Depth" => format!("the YAML is nested more than {DEPTH_MAX} levels deep"),
+        "ScalarBytes" => "the rules have more than 64 MiB of text, with their aliases written out; split them".to_owned(),
+        _ => "the rules have too many YAML values, anchors or aliases; split them".to_owned(),
     })
 }
 
@@ -176,6 +186,13 @@ mod tests {
         assert_eq!(line("a: b\n---\n\nc: d"), Some(4));
         assert_eq!(read_first("a: b\n---\n@"), Ok((json!({"a": "b"}), Some((3, 1)))));
         assert_eq!(line("a: [!b,c]"), Some(1));
+    }
+
+    #[test]
+    fn aliases_that_unfold_too_far_are_refused_with_the_limit() {
+        let text = format!("- &a {}\n{}", "x".repeat(1 << 16), "- *a\n".repeat(1100));
+        let message = read_strictly::<Vec<String>>(&text).map(drop).unwrap_err().message;
+        assert!(message.starts_with("the rules have more than 64 MiB of text"), "{message}");
     }
 
     fn documents() -> impl Strategy<Value = Value> {

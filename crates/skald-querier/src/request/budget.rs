@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BudgetError {
     /// The per-query limit was reached.
-    #[error("the query needs more than its memory budget of {}; select fewer streams, a shorter range or fewer series", ByteSize(*budget))]
+    #[error("the query needs more than its memory budget of {}; ask for a lower limit, a shorter range, or fewer streams or series, or raise querier.query_memory_budget", ByteSize(*budget))]
     Query {
         /// The limit in bytes.
         budget: u64,

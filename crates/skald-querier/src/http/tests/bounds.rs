@@ -179,6 +179,7 @@ async fn a_query_that_needs_too_much_memory_fails_with_the_reason_and_others_go_
     let world = filled(Limits::default(), config).await;
     let (status, text) = range(&world, r#"{app=~"a|b"} | line_format `{{repeat 900 "x"}}`"#, &[]).await;
     assert!(status == 400 && text.starts_with("the query needs more than its memory budget of 9KB;"), "{text}");
+    assert!(text.contains("a lower limit") && text.contains("querier.query_memory_budget"), "{text}");
     let answer = ask(&world, "query", &[("query", "vector(1)+vector(1)")], &[]).await;
     assert_eq!(answer.0, 200, "{}", answer.1);
     assert!(metrics(&world).contains("querier_memory_bytes 0"));
