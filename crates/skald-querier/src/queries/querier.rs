@@ -15,7 +15,7 @@ use crate::request::work::Work;
 use crate::sources::cache::ResultCache;
 use crate::sources::copies::OverlapCache;
 use crate::sources::reader::Reader;
-use skald_config::{Config, TenantLimits};
+use skald_config::{Config, Limits, TenantLimits};
 use skald_deletes::Deletes;
 use skald_logql::plan::Rewrites;
 use skald_model::seam::{Clock, CpuPool, Seams, Spawner};
@@ -203,6 +203,11 @@ impl Querier {
         Caller::new(tenants, self.inner.limits.as_ref(), tags, work)
     }
 
+    /// A caller keeps the limits that it began with. These follow the runtime overrides.
+    pub(crate) fn current_limits(&self, tenant: &TenantId) -> Arc<Limits> {
+        self.inner.limits.limits(tenant)
+    }
+
     /// Waits for the caller's turn, then runs `work` under the caller's query timeout.
     ///
     /// The caller's [`Work`] is cancelled if `work` fails or times out, or if the future is dropped because the client disconnected.
@@ -238,7 +243,6 @@ impl Querier {
 mod tests {
     use super::*;
     use futures::FutureExt;
-    use skald_config::Limits;
     use skald_logql::exec::Selector;
     use skald_model::TimeRange;
 

@@ -66,6 +66,10 @@ impl Caller {
         self.is_restricted().then(|| lines.collect::<Vec<_>>().join("\n").into())
     }
 
+    pub(crate) fn with_limits(self, limits: Arc<Limits>) -> Self {
+        Caller { limits, ..self }
+    }
+
     /// Applies the request's own limits where they are stricter.
     pub(crate) fn tightened(mut self, headers: &HeaderMap) -> Result<Self, ParamError> {
         if let Some(limits) = limits::tightened(&self.limits, headers)? {

@@ -7,7 +7,7 @@ use super::{CLOSE_WAIT, End, STALLED_AFTER, interrupted, tail_request};
 use crate::http::query_log::Ending;
 use crate::http::{JSON_LINES, ReadRequest, Refused, asked, text_of};
 use crate::queries::querier::Querier;
-use crate::queries::tail::{Form, Message, Outbox, Pump, Running};
+use crate::queries::tail::{Form, Message, Outbox, Pump, Running, TailRequest};
 use crate::request::caller::Caller;
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -29,6 +29,7 @@ const LIVE_EVERY: Duration = Duration::from_secs(15);
 struct Tail {
     querier: Querier,
     caller: Caller,
+    request: TailRequest,
     permit: Permit,
     outbox: Outbox,
     body: mpsc::Sender<Vec<u8>>,
@@ -60,13 +61,13 @@ impl Tail {
         let _running = querier.tails().begin(&caller.tenants()[0], caller.limits().max_concurrent_tail_requests)?;
         let outbox = Outbox::new(querier.metrics().tail_dropped.clone());
         let pump = querier.begin_tail(&caller, &request, &outbox).await?;
-        Ok((Tail { querier, caller, permit, outbox, body, _running }, pump))
+        Ok((Tail { querier, caller, request, permit, outbox, body, _running }, pump))
     }
 
     async fn serve(self, pump: Pump, mut ending: Ending) {
         let end = tokio::select! {
             biased;
-            end = interrupted(&self.querier, &self.permit) => end,
+            end = interrupted(&self.querier, &self.caller, &self.request, &self.permit) => end,
             () = self.body.closed() => End::ClientGone,
             _ = self.write() => End::ClientGone,
             Err(error) = pump.run(&self.outbox) => End::Failed(error),

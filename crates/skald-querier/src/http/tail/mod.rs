@@ -18,6 +18,8 @@ use std::time::Duration;
 const STALLED_AFTER: Duration = Duration::from_secs(60);
 /// Timeout for closing a tail: sending pending messages and the reason, and receiving the client's reply.
 const CLOSE_WAIT: Duration = Duration::from_secs(2);
+/// How often an open tail is checked against `blocked_queries`.
+const BLOCK_CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a tail ended.
 enum End {
@@ -49,15 +51,28 @@ fn tail_request(querier: &Querier, caller: &Caller, params: &Params, form: Form)
     let (start, end) = params.bounds(querier.now())?;
     caller.work().record().asked("tail", params.get("query"), (start, end), None);
     let expr = skald_logql::parse(params.get("query")).map_err(QueryError::from)?;
-    checks::blocked(&expr, params.get("query"), caller)?;
-    Ok(TailRequest { expr, start, limit: params.limit()?, delay: params.delay_for()?, form })
+    let text = params.get("query").to_owned();
+    checks::blocked(&expr, &text, caller)?;
+    Ok(TailRequest { expr, text, start, limit: params.limit()?, delay: params.delay_for()?, form })
 }
 
 /// Waits until a tail must end although it works and its client reads.
-async fn interrupted(querier: &Querier, permit: &Permit) -> End {
+async fn interrupted(querier: &Querier, caller: &Caller, request: &TailRequest, permit: &Permit) -> End {
     tokio::select! {
         () = querier.tails().stopping() => End::Stopping,
         () = permit.revoked() => End::Revoked,
+        error = until_blocked(querier, caller, request) => End::Failed(error),
         () = querier.clock().sleep(querier.config().querier.tail_max_duration) => End::Failed(QueryError::TailDuration),
+    }
+}
+
+async fn until_blocked(querier: &Querier, caller: &Caller, request: &TailRequest) -> QueryError {
+    loop {
+        querier.clock().sleep(BLOCK_CHECK_EVERY).await;
+        let limits = querier.current_limits(&caller.tenants()[0]);
+        let current = caller.clone().with_limits(limits);
+        if let Err(error) = checks::blocked(&request.expr, &request.text, &current) {
+            return error;
+        }
     }
 }

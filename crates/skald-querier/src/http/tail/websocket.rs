@@ -97,7 +97,7 @@ async fn follow(caller: &Caller, writer: &mut Writer<'_>, frames: &mut SplitStre
         Err(error) = fill => End::Failed(error),
         () = writer.run() => End::ClientGone,
         () = until_left(frames) => End::ClientGone,
-        end = interrupted(querier, &wanted.permit) => end,
+        end = interrupted(querier, caller, &wanted.request, &wanted.permit) => end,
     }
 }
 

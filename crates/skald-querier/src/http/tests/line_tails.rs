@@ -7,11 +7,12 @@ use crate::{Metrics, Querier, QuerierDependencies};
 use axum::body::{Body, BodyDataStream};
 use axum::http::Request;
 use futures::StreamExt;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use skald_access::Access;
-use skald_config::{Config, Limits};
+use skald_config::{BlockedQuery, Config, Limits, TenantLimits};
 use skald_model::seam::Clock;
-use skald_model::{StreamRows, Timestamp};
+use skald_model::{StreamRows, TenantId, Timestamp};
 use skald_rpc::{Ingester, MissedEntries, PushBatch, TailBatch};
 use skald_runtime::Guard;
 use skald_testkit::{SimWorld, labels, rows};
@@ -28,9 +29,19 @@ struct Server {
     world: World,
     sim: SimWorld,
     access: Arc<Access>,
+    limits: Arc<ChangingLimits>,
     querier: Querier,
     /// Entries are timed from here.
     began: i64,
+}
+
+#[derive(Debug)]
+struct ChangingLimits(Mutex<Limits>);
+
+impl TenantLimits for ChangingLimits {
+    fn limits(&self, _: &TenantId) -> Arc<Limits> {
+        Arc::new(self.0.lock().clone())
+    }
 }
 
 struct Client<'a> {
@@ -47,16 +58,17 @@ impl Server {
         let (world, sim) = (World::new(config.clone(), Limits::default()), SimWorld::new(1));
         grant(&sim, "['{team=`a`}', '{team=~`a|b`}']");
         let access = Access::load(&config, sim.seams()).unwrap();
+        let limits = Arc::new(ChangingLimits(Mutex::new(Limits { max_concurrent_tail_requests: 1, ..Limits::default() })));
         let querier = Querier::new(QuerierDependencies {
             seams: sim.seams(),
             config: Arc::new(config),
-            limits: Arc::new(Limits { max_concurrent_tail_requests: 1, ..Limits::default() }),
+            limits: limits.clone(),
             ingester: world.ingester.clone(),
             catalog: world.catalog.clone(),
             deletes: world.deletes.clone(),
             metrics: Metrics::register(&mut Default::default()),
         });
-        Server { began: sim.clock.now().0 - 1_000_000, world, sim, access, querier }
+        Server { began: sim.clock.now().0 - 1_000_000, world, sim, access, limits, querier }
     }
 
     fn push(&self, team: &str, numbers: std::ops::Range<i64>) {
@@ -169,4 +181,12 @@ fn the_last_line_says_why_a_tail_ends() {
     let mut client = server.live();
     server.sim.spawner.run_by(&server.sim.clock, server.querier.stop_tails());
     assert_eq!(client.rest(), error("the server is shutting down"));
+}
+
+#[test]
+fn an_open_tail_ends_when_its_query_is_blocked() {
+    let server = Server::start();
+    let mut client = server.live();
+    server.limits.0.lock().blocked_queries.push(BlockedQuery { pattern: ALL.to_owned(), ..BlockedQuery::default() });
+    assert_eq!(client.rest().pop(), Some(json!({"status": "error", "error": "query blocked by policy"}).to_string()));
 }

@@ -36,6 +36,8 @@ const RELEASE_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone)]
 pub(crate) struct TailRequest {
     pub(crate) expr: Expr,
+    /// The query as it was sent.
+    pub(crate) text: String,
     /// First instant of the history.
     pub(crate) start: Timestamp,
     /// Maximum number of history entries.
