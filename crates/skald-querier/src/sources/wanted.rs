@@ -144,6 +144,8 @@ pub(crate) struct RuledOut {
     index: Arc<OpenIndex>,
     /// By number in the index.
     is_wanted: Vec<bool>,
+    /// The wanted streams of all other objects together.
+    pub(crate) references: usize,
 }
 
 impl RuledOut {
@@ -165,10 +167,12 @@ pub(crate) async fn ruled_out(
     let Ok(index) = index.open(reader.pool.as_ref()).await else { return Ok(None) };
     let tables = [IndexedTable { index: index.clone(), objects: Vec::new(), is_whole: false }];
     let mut is_wanted = vec![false; index.objects().len()];
+    let mut references = 0;
     for selector in matcher.view.selectors() {
         let matchers = lookup::matchers(selector, &matcher.label_values());
         let answers = lookup::answers(reader, &tables, matchers, range, true, used).await?;
         let mark = |_, wanted: Vec<(u32, u32, Labels)>| {
+            references += wanted.len();
             wanted.into_iter().for_each(|(object, ..)| is_wanted[object as usize] = true);
             Ok(())
         };
@@ -176,7 +180,7 @@ pub(crate) async fn ruled_out(
             return Ok(None);
         }
     }
-    Ok(Some(RuledOut { index, is_wanted }))
+    Ok(Some(RuledOut { index, is_wanted, references }))
 }
 
 /// Passes the wanted streams in `answers` to `add`, with the number of their table. Returns the tables whose streams are not all passed:

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use skald_logql::exec::StreamPolicy;
 use skald_logql::plan::Params;
 use skald_model::TenantId;
+use std::collections::BTreeSet;
 
 /// The release, and a number to raise with any change to these messages or to a state that is sent.
 pub(super) const ENCODING: &str = concat!(env!("CARGO_PKG_VERSION"), "/1");
@@ -57,6 +58,7 @@ pub(super) struct SentCaller {
 /// What it took to read a share.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Report {
+    pub(super) warnings: BTreeSet<String>,
     pub(super) stats: QueryStats,
     pub(super) bytes_read: u64,
     pub(super) profile: Option<LeafProfile>,

@@ -92,17 +92,13 @@ impl Querier {
         }
     }
 
-    /// Fails if entries are missing: the querier that asks may be able to read them.
     async fn evaluate_job<J: Job>(&self, caller: &Caller, job: J, share: &Share) -> Result<EvaluatedShare, Failure> {
         let work = caller.work();
         let scanned = self.again_if_moved(|| job.read(self, caller, share), |scanned| &scanned.stats).await?;
-        let Scanned { state, held, mut warnings, stats, bytes_read } = scanned;
-        if let Some(warning) = warnings.pop_first() {
-            return Err(warning.into());
-        }
+        let Scanned { state, held, warnings, stats, bytes_read } = scanned;
         let _encoded = work.budget().hold(held.bytes())?;
         let profile = work.profiler().and_then(|profiler| profiler.take().leaves.pop());
-        let encoded = work.on_pool(move || Ok(J::encode(state).zip(encode(&Report { stats, bytes_read, profile })))).await?;
+        let encoded = work.on_pool(move || Ok(J::encode(state).zip(encode(&Report { warnings, stats, bytes_read, profile })))).await?;
         let (state, report) = encoded.ok_or("an entry carries an error")?;
         Ok(EvaluatedShare { state: state.into(), report: report.into() })
     }

@@ -217,6 +217,20 @@ fn a_share_that_fails_is_read_here() {
 }
 
 #[test]
+fn a_search_does_not_wait_for_a_share_beyond_its_limit() {
+    let [sound, frozen] = [0; 2].map(|min| merged_world(min).querier);
+    let tenants = Arc::from([tenant("t")]);
+    let _turns: Vec<_> = std::iter::from_fn(|| frozen.share_queue().turn(&tenants, 0).now_or_never()).collect();
+    // The second window fills the limit. The frozen querier has a share of that wave in both orders, and owns that window in one at most.
+    let answered = [[sound.clone(), frozen.clone()], [frozen.clone(), sound.clone()]].map(|others| {
+        let querier = beside(&sound, others);
+        let mut answer = Box::pin(send(&querier, request((RANGE, "{app=~`.+`}", "limit=40"), ALL_TICKS)));
+        (0..1000).find_map(|_| (&mut answer).now_or_never()).map(|(status, _)| status)
+    });
+    assert!(answered.contains(&Some(200)), "{answered:?}");
+}
+
+#[test]
 fn a_share_waits_for_its_turn_and_leaves_the_queue_with_its_client() {
     let other = merged_world(0).querier;
     let tenants = Arc::from([tenant("t")]);

@@ -32,8 +32,8 @@ struct Dispatch<'a, J> {
     query: &'a QueryText,
     job: Arc<J>,
     peers: &'a [Peer],
-    /// Held while a share is read here. Several at once could exceed the query's budget.
-    local: Mutex<()>,
+    /// The warnings of the shares that were read here. Locked while one is read. Several at once could exceed the query's budget.
+    local: Mutex<BTreeSet<String>>,
 }
 
 /// What the waves so far have shown.
@@ -57,12 +57,14 @@ pub(super) async fn read<J: Job>(
     let mut wave_windows = if job.stops_early().is_some() { 1 } else { peers.len() };
     let mut all = Scanned::new(job.empty(), caller.work())?;
     let mut progress = Progress::default();
-    let dispatch = &Dispatch { querier, caller, query, job: Arc::new(job), peers, local: Mutex::new(()) };
+    let dispatch = &Dispatch { querier, caller, query, job: Arc::new(job), peers, local: Mutex::default() };
     while windows.first().is_some_and(|next| !all.state.is_settled(next.range.start, next.range.last())) {
         let (wave, later) = windows.split_at(wave_windows.min(windows.len()));
         let mut running = FuturesUnordered::new();
+        let mut awaited = BTreeMap::new();
         // Ours comes last, so that the calls are on their way while it is read.
         for (owner, share) in progress.shares(wave, stored_bytes).into_iter().rev() {
+            awaited.insert(owner, share.times.clone());
             running.push(async move { (owner, dispatch.read(owner, &share).await) });
         }
         while let Some((owner, result)) = running.next().await {
@@ -73,9 +75,18 @@ pub(super) async fn read<J: Job>(
             *progress.bytes_read.entry(reader).or_default() += scanned.bytes_read;
             checks::bytes(caller.limits(), progress.bytes_read(reader))?;
             all = all.merge(scanned, caller.work()).await?;
+            awaited.remove(&owner);
+            if awaited.values().flatten().all(|times| all.state.is_settled(times.start, times.last())) {
+                break;
+            }
         }
         windows = later;
-        wave_windows = if wave_windows < peers.len() { peers.len() } else { (GROWTH * wave_windows).min(SHARE_WINDOWS_MAX * peers.len()) };
+        wave_windows = match wave_windows {
+            // Each wave would wait again for what does not answer.
+            _ if !all.warnings.is_empty() => windows.len(),
+            1 => peers.len().max(2),
+            before => (GROWTH * before).min(SHARE_WINDOWS_MAX * peers.len()),
+        };
     }
     Ok(all)
 }
@@ -140,8 +151,10 @@ impl<J: Job> Dispatch<'_, J> {
     }
 
     async fn read_here(&self, share: &Share) -> Result<Scanned<J::State>, QueryError> {
-        let _alone = self.local.lock().await;
-        self.job.read(self.querier, self.caller, share).await
+        let mut warnings = self.local.lock().await;
+        let scanned = self.job.read(self.querier, self.caller, share).await?;
+        warnings.extend(scanned.warnings.iter().cloned());
+        Ok(scanned)
     }
 
     async fn ask(&self, peer: &Peer, share: &Share) -> Result<Scanned<J::State>, Failure> {
@@ -155,8 +168,14 @@ impl<J: Job> Dispatch<'_, J> {
         let job = self.job.clone();
         let decoded = work.on_pool(move || Ok(job.decode(&answer.state).zip(decode(&answer.report)))).await?;
         drop(received);
-        let (state, Report { stats, bytes_read, profile }) = decoded.ok_or("its answer cannot be decoded")?;
-        let scanned = Scanned { stats, bytes_read, ..Scanned::new(state, work)? };
+        let (state, Report { warnings, stats, bytes_read, profile }) = decoded.ok_or("its answer cannot be decoded")?;
+        // This querier may be able to read what the other lacks, unless it has lacked the same.
+        if !warnings.is_empty()
+            && let Some(warning) = warnings.difference(&*self.local.lock().await).next()
+        {
+            return Err(warning.clone().into());
+        }
+        let scanned = Scanned { warnings, stats, bytes_read, ..Scanned::new(state, work)? };
         if let (Some(profiler), Some(profile)) = (work.profiler(), profile) {
             profiler.add_share(profile);
         }

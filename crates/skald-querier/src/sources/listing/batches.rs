@@ -25,6 +25,8 @@ const OBJECTS_MAX: usize = 32;
 const GROWTH: usize = 4;
 /// The list of a batch should take no more than the query's budget divided by this.
 const BUDGET_SHARE: u64 = 8;
+/// An index gives the streams of its whole day for each window. If it has more references to them, they come from the footers instead.
+const REFERENCES_MAX: usize = 4096;
 
 /// The windows that a query has not listed yet.
 pub(crate) struct Batches {
@@ -129,8 +131,7 @@ impl Batches {
         Ok(Some(sources))
     }
 
-    /// If the next window is the first of a large day, takes the objects without a selected stream out of all windows of that day. The
-    /// streams of the others come from their footers: an index would give those of the whole day for every batch.
+    /// If the next window is the first of a large day, takes the objects without a selected stream out of all windows of that day.
     async fn ask_indexes(&mut self, reader: &Reader) -> Result<(), QueryError> {
         let Some(first) = self.left.front().filter(|first| first.awaits_index).cloned() else { return Ok(()) };
         let count = self.left.iter().take_while(|window| window.awaits_index && window.day() == first.day()).count();
@@ -141,7 +142,9 @@ impl Batches {
                 let table = Arc::make_mut(&mut window.tables[place].1);
                 let before = table.objects.len();
                 table.objects.retain(|object| !ruled_out.as_ref().is_some_and(|ruled_out| ruled_out.contains(object)));
-                table.index = None;
+                if ruled_out.as_ref().is_none_or(|found| found.references > REFERENCES_MAX) {
+                    table.index = None;
+                }
                 self.index_use.objects_skipped += (before - table.objects.len()) as u64;
                 window.awaits_index = false;
             }

@@ -29,13 +29,13 @@ fn ten_times_the_windows_take_no_more_memory() {
 }
 
 #[test]
-fn the_index_of_a_large_day_is_asked_once_and_rules_out_objects() {
-    let world = large_day(100, 1, Limits::default());
+fn the_index_of_a_large_day_rules_out_objects_and_is_asked_once_for_many_streams() {
+    let world = large_day(100, 42, Limits::default());
     world.index(&tenant("t"));
-    for (app, objects) in [("9999", 10), ("0000", 100)] {
-        let answer = ask(&world, request(&format!("count_over_time({{app=`{app}`}}[1h])"), 0, 24)).expect("answered");
-        assert_eq!((hours(&answer).len() as u64, answer.stats.footers, answer.stats.index.tables), (objects, objects, 1));
-    }
+    let one = ask(&world, request("count_over_time({app=`9999`}[1h])", 0, 24)).expect("answered");
+    assert_eq!((hours(&one).len(), one.stats.footers), (10, 10));
+    let all = ask(&world, request(HOURLY, 0, 24)).expect("answered");
+    assert_eq!((hours(&all).len(), all.stats.footers, all.stats.index.tables), (4210, 100, 1));
 }
 
 #[test]
