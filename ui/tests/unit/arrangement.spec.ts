@@ -92,3 +92,14 @@ test("lines are listed by rank or time, and each match stays among its neighbour
   expect(listed(["9 (8) (7) 3 (2)"], { before: 2 }, "backward")).toBe("| 9 (8) (7) | 3 (2)");
   expect(listed(["(1) 2#3 3#1 (4)", "7#2 (8)"], { sort, before: 1, after: 1 })).toBe("| (2) 3 (4) | 7 (8) | (1) 2 (3)");
 });
+
+test("a relabelled match stays between the neighbours of its time", () => {
+  const entry = (line: string): Entry => {
+    const parsed = { __order__: line, ...(line !== "10" && { __context__: "true" }) };
+    return { timestamp: "1", labels: {}, metadata: {}, parsed, line, cursor: line };
+  };
+  const streams = [[entry("9"), entry("11")], [entry("10")]];
+  const rows = arranged(streams, { ...UNARRANGED, before: 1, after: 1 }, "forward");
+  expect(rows.map(({ line }) => line)).toEqual(["9", "10", "11"]);
+  expect(rows.flatMap(({ parsed }) => Object.keys(parsed))).toEqual([]);
+});

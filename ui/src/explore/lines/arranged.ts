@@ -18,7 +18,7 @@ export function arranged(streams: readonly Entry[][], arrangement: Arrangement, 
   const sign = direction === "forward" ? 1 : -1;
   const inOrder = (one: Ranked, other: Ranked) =>
     one.rank - other.rank || sign * Number(BigInt(one.timestamp) - BigInt(other.timestamp));
-  const marked = streams.map((entries) => entries.map(withMarks));
+  const marked = withTiesJoined(streams).map((entries) => entries.map(withMarks));
   if (!hasNeighbours(arrangement)) return marked.flat().sort(inOrder);
   const { before, after, sort } = arrangement;
   const [above, below] = direction === "forward" ? [before, after] : [after, before];
@@ -33,8 +33,16 @@ export function countMatches(entries: readonly Listed[]): number {
   return entries.filter(({ isNeighbour }) => !isNeighbour).length;
 }
 
+/** Lines of one time that a stage has parted into several streams are numbered. They are listed as one stream again. */
+function withTiesJoined(streams: readonly Entry[][]): Entry[][] {
+  const order = ({ parsed: { __order__ } }: Entry) => Number(__order__ ?? 0);
+  const numbered = streams.flat().filter((entry) => order(entry) > 0);
+  numbered.sort((one, other) => order(one) - order(other));
+  return [...streams.map((entries) => entries.filter((entry) => order(entry) === 0)), numbered];
+}
+
 function withMarks(entry: Entry): Ranked {
-  const { __rank__, __context__, ...parsed } = entry.parsed;
+  const { __rank__, __context__, __order__, ...parsed } = entry.parsed;
   return { ...entry, parsed, rank: Number(__rank__ ?? 0), isNeighbour: __context__ === "true" };
 }
 
