@@ -47,7 +47,7 @@ impl Compactor {
     pub(crate) async fn clean_objects(&self, now: Timestamp) {
         let mut tenants: BTreeSet<TenantId> = self.catalog.tenants().into_iter().collect();
         tenants.extend(self.deletes.known().book.requests.iter().map(|request| request.tenant.clone()));
-        tenants.retain(|tenant| self.maintains(tenant));
+        tenants.retain(|tenant| self.cleans(tenant));
         let mut seen = HashSet::new();
         for tenant in &tenants {
             self.clean_tenant(tenant, now, &mut seen).await;

@@ -79,6 +79,8 @@ pub struct Compactor {
     /// How many shares of merges are joined at a time.
     cores: usize,
     free_cores: Arc<Semaphore>,
+    /// Limits the shares of all merges that are in memory, from their fetch until they are stored.
+    shares_in_memory: Arc<Semaphore>,
     is_mine: IsMine,
 }
 
@@ -124,6 +126,7 @@ impl Compactor {
             last_turns: Arc::default(),
             cores,
             free_cores: Arc::new(Semaphore::new(cores)),
+            shares_in_memory: Arc::new(Semaphore::new(cores + 1)),
             is_mine: Arc::new(|_, _| true),
         }
     }
@@ -151,9 +154,15 @@ impl Compactor {
         self.is_mine = is_mine;
     }
 
-    /// Whether this compactor indexes, seals, cleans and tidies the tenant's tables.
+    /// Whether this compactor indexes, seals and tidies the tenant's tables.
     fn maintains(&self, tenant: &TenantId) -> bool {
         (self.is_mine)(tenant, 0)
+    }
+
+    /// Whether this compactor applies the tenant's retention and deletes. A total size is only right once all tenants are cleaned, so
+    /// then one compactor has them all.
+    fn cleans(&self, tenant: &TenantId) -> bool {
+        if self.config.compactor.retention_size.is_some() { self.maintains(&TenantId::without_tenants()) } else { self.maintains(tenant) }
     }
 
     /// Merges and indexes what is due, and waits until the interval is over.

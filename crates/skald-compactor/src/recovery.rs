@@ -23,19 +23,23 @@ impl Exceptions {
         let name = |object: &ObjectRecord| object.name.clone();
         let mut exceptions = Exceptions::default();
         // Sources take the place of a damaged or lost result. Those that reach into the next window leave only with a later step.
-        let mut lacks_result = false;
-        for (_, Step { reason, removed, added, .. }) in history.steps() {
+        let mut needed: HashSet<&String> = HashSet::new();
+        for (_, Step { reason, removed, added, .. }, sources) in history.steps_with_sources() {
             let still_removed = || removed.iter().filter(|object| is(object, false, *reason));
-            lacks_result |= *reason != Reason::Seal && added.iter().any(|result| is_live(result) && !is_readable(result));
+            if added.iter().any(|result| is_live(result) && !is_readable(result)) {
+                needed.extend(sources.into_iter().map(|source| &source.name));
+            }
             match reason {
-                Reason::Merge | Reason::Delete if !lacks_result || !added.iter().any(is_live) => {
-                    exceptions.dead.extend(still_removed().map(name))
+                Reason::Merge | Reason::Delete => {
+                    exceptions.dead.extend(still_removed().filter(|source| !needed.contains(&source.name)).map(name));
                 }
                 Reason::Retention if undo && !added.is_empty() && still_removed().any(is_readable) => {
                     exceptions.restored.extend(still_removed().map(name));
                     exceptions.dead.extend(added.iter().map(name));
                 }
                 Reason::Rebuild => {
+                    // What is live after a rebuild is merged whole again, so earlier results no longer depend on it.
+                    needed.clear();
                     exceptions.dead.extend(still_removed().map(name));
                     let is_restored =
                         |object: &&ObjectRecord| is_live(object) || is(object, false, Reason::Retention) && !is_rewritten(history, object);

@@ -1,12 +1,13 @@
 //! Keeping the hash chains up to date.
 
 use crate::Compactor;
+use crate::merging::Failure;
 use futures::future::try_join_all;
 use skald_block::FormatError;
 use skald_model::ErrorKind;
 use skald_runtime::chain;
 use skald_store::hash_chain::{ChainError, Change, Hash, History, ObjectRecord, Reason, Snapshot, Step, hash_if_sound, hash_object};
-use skald_store::{DataObject, Merge, Slice, TableId};
+use skald_store::{DataObject, Merge, ReadError, Slice, Table, TableId};
 use std::collections::HashSet;
 use std::time::Duration;
 use tracing::{error, warn};
@@ -79,6 +80,14 @@ impl Compactor {
         }
     }
 
+    /// Reads a whole object, and fails if its checksums do not match.
+    pub(crate) async fn check_sound(&self, object: &DataObject) -> Result<(), Failure> {
+        match self.first_hash(object).await? {
+            Some(Err(source)) => Err(ReadError::Damaged { path: object.path.clone(), source }.into()),
+            _ => Ok(()),
+        }
+    }
+
     /// Appends the manifest's changes to the table's chain. A failure does not block other work, since later manifests carry the changes
     /// forward. Returns an empty history if the chain is damaged, and `None` if the store is unreachable.
     pub(crate) async fn record(&self, id: &TableId) -> Option<History> {
@@ -110,18 +119,22 @@ impl Compactor {
 
     /// Compares the sources of merges with their recorded hashes. One that differs is hashed again from the store, since only the cached copy may be
     /// damaged. If it still differs, the step records that for good.
-    pub(crate) async fn check_sources(&self, id: &TableId, merges: &[Merge]) -> Result<(), ChainError> {
-        let history = self.record(id).await.unwrap_or_default();
+    pub(crate) async fn check_sources(&self, table: &Table, merges: &[Merge]) -> Result<(), Failure> {
+        let history = self.record(&table.id).await.unwrap_or_default();
+        let staying: HashSet<u64> = self.catalog.live_after(table, merges)?.iter().map(|object| object.id()).collect();
         for Merge { sources, step, .. } in merges {
             for (Slice { object: source, .. }, read) in sources.iter().zip(&step.removed) {
-                let Some(recorded) = history.hash_of(&source.path).filter(|recorded| read.sha256.is_some_and(|read| read != *recorded))
-                else {
-                    continue;
-                };
+                let Some(read) = read.sha256 else { continue };
+                let recorded = history.hash_of(&source.path);
+                // This hash will seal the source, and the merge has checked only the blocks of its slice.
+                if recorded.is_none() && staying.contains(&source.id()) {
+                    self.check_sound(source).await?;
+                }
+                let Some(recorded) = recorded.filter(|recorded| read != *recorded) else { continue };
                 let found = hash_object(self.catalog.store().as_ref(), &source.path, source.size, self.seams.cpu.as_ref()).await?;
                 if found == recorded {
                     self.catalog.forget_cached(&source.path).await;
-                    return Err(ChainError::Misread(source.path.clone()));
+                    return Err(ChainError::Misread(source.path.clone()).into());
                 }
                 self.metrics.chain_failures.inc();
                 error!(object = source.path, %recorded, %found, "a data object was altered after it was sealed");

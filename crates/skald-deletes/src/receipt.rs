@@ -27,13 +27,13 @@ pub(crate) async fn rewrites(store: &dyn ObjectStore, tenant: &TenantId, id: &st
         }
         let Snapshot { files, history, .. } = Snapshot::read(store, &TableId { tenant: tenant.clone(), day }).await?;
         let is_there = |name: &String| files.listing.incoming.iter().chain(&files.listing.merged).any(|(_, meta)| meta.name == *name);
-        rewrites.extend(history.steps().filter_map(|(at, step)| {
+        rewrites.extend(history.steps_with_sources().filter_map(|(at, step, sources)| {
             Some(Rewrite {
                 removed_entries: *step.deleted.get(id)?,
                 time: format!("{:.0}", jiff::Timestamp::from_nanosecond(at.0.into()).unwrap_or_default()),
-                before: step.removed.clone(),
+                before: sources.iter().copied().cloned().collect(),
                 after: step.added.clone(),
-                files_left: step.removed.iter().map(|object| object.name.clone()).filter(is_there).collect(),
+                files_left: sources.iter().map(|object| object.name.clone()).filter(is_there).collect(),
             })
         }));
     }

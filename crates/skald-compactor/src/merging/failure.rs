@@ -7,12 +7,14 @@ use skald_deletes::DeletesError;
 use skald_model::seam::WorkDropped;
 use skald_runtime::chain;
 use skald_store::hash_chain::ChainError;
-use skald_store::{DataObject, ReadError, StoreError, TableError};
+use skald_store::{DataObject, ReadError, Slice, StoreError, TableError};
 use std::time::Duration;
 use tracing::warn;
 
 /// How long an object that cannot be read stays out of merges and rewrites.
 const LEFT_ALONE: Duration = Duration::from_secs(3600);
+/// How long after that it is still checked before a merge.
+const SUSPECTED: Duration = Duration::from_secs(24 * 3600);
 
 /// Why objects of a table were not merged.
 #[derive(Debug, thiserror::Error)]
@@ -45,10 +47,22 @@ impl Compactor {
         self.catalog.forget_cached(culprit).await;
         let now = self.seams.clock.monotonic();
         let mut left_alone = self.left_alone.lock();
-        left_alone.retain(|_, until| now < *until);
+        left_alone.retain(|_, until| now < *until + SUSPECTED);
         left_alone.insert(culprit.to_owned(), now + LEFT_ALONE);
         self.metrics.merge_failures.inc();
         warn!(error = chain(&error), "a data object cannot be merged and stays as it is");
+        Ok(())
+    }
+
+    /// Fails if an object that was set aside is still damaged. A merge would find that out only after storing some of its results.
+    pub(super) async fn check_suspects(&self, slices: &[Slice]) -> Result<(), Failure> {
+        for Slice { object, .. } in slices {
+            let is_suspect = self.left_alone.lock().contains_key(&object.path);
+            if is_suspect {
+                self.check_sound(object).await?;
+                self.left_alone.lock().remove(&object.path);
+            }
+        }
         Ok(())
     }
 

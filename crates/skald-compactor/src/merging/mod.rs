@@ -95,8 +95,10 @@ impl Compactor {
             self.set_aside(error).await?;
         }
         if !turn.merges.is_empty() {
-            let manifest = self.publish(&table, &turn.merges, &turn.removals).await?;
-            self.note_merges(id, manifest, &turn.merges, started);
+            match self.publish(&table, &turn.merges, &turn.removals).await {
+                Ok(manifest) => self.note_merges(id, manifest, &turn.merges, started),
+                Err(error) => self.set_aside(error).await?,
+            }
         }
         Ok(true)
     }
@@ -213,11 +215,13 @@ impl Turn<'_> {
         if let Task::Neighbours(_) = task {
             return MergeRun::new(compactor, sources, borders, removals).run().await.map(Some);
         }
+        compactor.check_suspects(slices).await?;
         let reopened = compactor.to_reopen(table, &sources).await?;
         let taken: HashSet<u64> = merges.iter().flat_map(|merge| &merge.sources).map(|slice| slice.object.id()).collect();
         if reopened.iter().any(|slice| taken.contains(&slice.object.id())) {
             return Ok(None);
         }
+        compactor.check_suspects(&reopened).await?;
         sources.extend(compactor.open_sources(&reopened).await?);
         MergeRun::divided(compactor, sources, borders, removals).await?.run().await.map(Some)
     }

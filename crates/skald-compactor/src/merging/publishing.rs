@@ -15,7 +15,7 @@ impl Compactor {
     /// Replaces the sources with the merged objects and returns the manifest number. `begun` is the table from before the merges. Later
     /// manifests are no obstacle, unless they took the same rows.
     pub(crate) async fn publish(&self, begun: &Table, merges: &[Merge], removals: &Removals) -> Result<u64, Failure> {
-        self.check_sources(&begun.id, merges).await?;
+        self.check_sources(begun, merges).await?;
         // Others have probably published windows of a large table meanwhile, and a listing is cheaper than a lost race.
         if merges.iter().any(|merge| merge.merged.len() > 1) {
             self.catalog.invalidate(&begun.id);

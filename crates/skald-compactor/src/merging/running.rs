@@ -109,15 +109,17 @@ impl<'a> MergeRun<'a> {
     /// Joins and stores all shares.
     pub(super) async fn run(self) -> Result<Merge, Failure> {
         // One more than the cores, so that they work while a share is fetched or stored.
-        try_join_all((0..=self.compactor.cores).map(|_| self.work())).await?;
+        let workers = self.compactor.cores.min(self.cuts.len()) + 1;
+        try_join_all((0..workers).map(|_| self.work())).await?;
         self.finish(Reason::Merge).await
     }
 
     async fn work(&self) -> Result<(), Failure> {
-        while let Some(joined) = self.join_next().await? {
+        loop {
+            let _memory = self.compactor.shares_in_memory.acquire().await;
+            let Some(joined) = self.join_next().await? else { return Ok(()) };
             self.store(joined).await?;
         }
-        Ok(())
     }
 
     /// `None` if no share is left.

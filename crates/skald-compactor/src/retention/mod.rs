@@ -44,7 +44,7 @@ impl Compactor {
     }
 
     async fn remove_days(&self, days: &[Verdict]) -> Result<(), DeletesError> {
-        for Verdict { table, rule, .. } in days.iter().filter(|day| day.action == Action::RemoveDay && self.maintains(&day.table.tenant)) {
+        for Verdict { table, rule, .. } in days.iter().filter(|day| day.action == Action::RemoveDay && self.cleans(&day.table.tenant)) {
             // A hold may have been placed since the plan was made.
             if self.deletes.read().await?.holds(&table.tenant, table.day.range()).is_empty() {
                 self.remove(table, rule).await;

@@ -3,7 +3,7 @@
 use super::{Catalog, DataObject, Slice, Table, TableError};
 use crate::StoreError;
 use crate::TableId;
-use crate::hash_chain::Step;
+use crate::hash_chain::{Reason, Step};
 use crate::manifest::{ABANDONED_AFTER, MergedTimes};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub struct Merge {
     pub sources: Vec<Slice>,
     /// Their remaining entries, deduplicated; from [`Catalog::put_merged`].
     pub merged: Vec<Arc<DataObject>>,
-    /// The step to record in the hash chain. Sources that stay live are left out of it.
+    /// The step to record in the hash chain. Sources that stay live are moved to a seal before it.
     pub step: Step,
     /// Whether the sources' files are left to [`Catalog::tidy`], so that the step can be undone.
     pub is_undoable: bool,
@@ -73,9 +73,12 @@ impl<'a> MergeEffect<'a> {
         let mut steps = Vec::new();
         for (merge, used_up) in &self.used_up {
             let gone: HashSet<&String> = used_up.iter().map(|object| &object.path).collect();
-            let mut step = merge.step.clone();
-            step.removed.retain(|record| gone.contains(&record.name));
-            steps.push(step);
+            let (removed, kept): (Vec<_>, Vec<_>) = merge.step.removed.iter().cloned().partition(|record| gone.contains(&record.name));
+            // Not a field of the step: release 0.3.0 drops unknown fields when it copies a change from a manifest.
+            if !kept.is_empty() {
+                steps.push(Step::new(Reason::Seal, Vec::new(), kept));
+            }
+            steps.push(Step { removed, ..merge.step.clone() });
         }
         steps
     }

@@ -1,6 +1,6 @@
 //! The state that results from a table's changes.
 
-use super::{Chain, Change, Hash, Reason, Step};
+use super::{Chain, Change, Hash, ObjectRecord, Reason, Step};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
 
@@ -42,6 +42,18 @@ impl History {
     /// Oldest first, each with its time.
     pub fn steps(&self) -> impl Iterator<Item = (Timestamp, &Step)> {
         self.changes.iter().flat_map(|change| change.steps.iter().map(|step| (Timestamp(change.at), step)))
+    }
+
+    /// Like [`History::steps`], with all objects that each took rows from: those it removed, and those that stayed live. A seal just
+    /// before it in the same change names the latter.
+    pub fn steps_with_sources(&self) -> impl Iterator<Item = (Timestamp, &Step, Vec<&ObjectRecord>)> {
+        self.changes.iter().flat_map(|change| {
+            change.steps.iter().enumerate().map(move |(number, step)| {
+                let seal = change.steps[..number].last().filter(|before| before.reason == Reason::Seal);
+                let kept = seal.into_iter().flat_map(|seal| &seal.added);
+                (Timestamp(change.at), step, step.removed.iter().chain(kept).collect())
+            })
+        })
     }
 
     pub fn hash_of(&self, name: &str) -> Option<Hash> {

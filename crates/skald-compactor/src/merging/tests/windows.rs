@@ -1,3 +1,6 @@
+mod integrity;
+mod removals;
+
 use super::*;
 use crate::Inspector;
 use futures::future::join_all;
@@ -222,6 +225,20 @@ fn a_source_of_several_groups_is_read_once_and_gets_the_hash_of_its_seal() {
     let steps: Vec<_> = history.steps().map(|(_, step)| step).collect();
     assert_eq!((steps[0].reason, &steps[0].added), (Reason::Seal, &steps[1].removed));
     bucket.check(&all);
+}
+
+#[test]
+fn a_thin_slice_of_many_groups_is_divided_by_what_it_fetches() {
+    let bucket = Bucket::new(1);
+    let random = SeededRandom::new(1);
+    let all: Vec<Entry> = (0..1000).map(|number| ((number % 100).to_string(), number / 100 * 600, noise(&random, 1000))).collect();
+    bucket.upload(1, &all, all.len());
+    let start = bucket.table.day.start();
+    let slice = skald_store::Slice::whole(&bucket.live()[0]).within(TimeRange::new(start, start.plus(Duration::from_secs(1))));
+    let source = bucket.run(bucket.compactor().open_sources(&[slice])).expect("it is sound").remove(0);
+    let cuts = |target| crate::merging::shares::divide(std::slice::from_ref(&source.open), target).cuts.len();
+    assert_eq!(cuts(bucket.live_bytes() / 4), 0);
+    assert!(cuts(bucket.live_bytes() / 20) > 0);
 }
 
 #[test]
