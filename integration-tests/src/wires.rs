@@ -1,8 +1,10 @@
 //! TCP proxies between a cluster's processes, for injecting network faults.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -52,6 +54,8 @@ pub struct Wires {
 struct Shared {
     cuts: Vec<Cut>,
     connections: Vec<Connection>,
+    /// By port of the server.
+    bytes: BTreeMap<u16, Arc<AtomicU64>>,
 }
 
 struct Connection {
@@ -79,10 +83,16 @@ impl Wires {
         self.runtime.spawn(async move {
             while let Ok((client, from)) = listener.accept().await {
                 let harm = shared.lock().unwrap().connect(from, port);
+                let bytes = shared.lock().unwrap().bytes.entry(port).or_default().clone();
                 // Broken connections are expected here.
-                tokio::spawn(async move { drop(carry(client, port, harm).await) });
+                tokio::spawn(async move { drop(carry(client, port, harm, &bytes).await) });
             }
         });
+    }
+
+    /// The bytes that have passed to and from this port.
+    pub fn bytes(&self, port: u16) -> u64 {
+        self.shared.lock().unwrap().bytes.get(&port).map_or(0, |bytes| bytes.load(Ordering::Relaxed))
     }
 
     /// Replaces the active faults.
@@ -126,14 +136,17 @@ impl Harm {
     }
 }
 
-async fn carry(client: TcpStream, port: u16, mut harm: watch::Receiver<Option<Harm>>) -> io::Result<()> {
+async fn carry(client: TcpStream, port: u16, mut harm: watch::Receiver<Option<Harm>>, bytes: &AtomicU64) -> io::Result<()> {
     let harms = harm.clone();
     let carry = async move {
         let server = TcpStream::connect(("127.0.0.1", port)).await?;
         // The proxy must not delay small messages.
         [&client, &server].into_iter().try_for_each(|stream| stream.set_nodelay(true))?;
         let ((from_client, to_client), (from_server, to_server)) = (client.into_split(), server.into_split());
-        tokio::try_join!(pass(from_client, to_server, harms.clone(), Way::There), pass(from_server, to_client, harms, Way::Back))
+        tokio::try_join!(
+            pass(from_client, to_server, harms.clone(), Way::There, bytes),
+            pass(from_server, to_client, harms, Way::Back, bytes)
+        )
     };
     tokio::select! {
         biased;
@@ -142,7 +155,13 @@ async fn carry(client: TcpStream, port: u16, mut harm: watch::Receiver<Option<Ha
     }
 }
 
-async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut harm: watch::Receiver<Option<Harm>>, way: Way) -> io::Result<()> {
+async fn pass(
+    mut from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+    mut harm: watch::Receiver<Option<Harm>>,
+    way: Way,
+    bytes: &AtomicU64,
+) -> io::Result<()> {
     let mut piece = vec![0; 64 << 10];
     loop {
         let got = from.read(&mut piece).await?;
@@ -155,6 +174,7 @@ async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut harm: watch::
         if got == 0 {
             return to.shutdown().await;
         }
+        bytes.fetch_add(got as u64, Ordering::Relaxed);
         to.write_all(&piece[..got]).await?;
     }
 }

@@ -1,6 +1,6 @@
-use skald_model::{Labels, Rows, TenantId};
+use skald_model::{Column, Labels, Rows, TenantId};
 use std::ops::Range;
-use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_secret, xxh3_128_with_seed};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128, xxh3_128_with_secret, xxh3_128_with_seed};
 
 /// Number of entries and the sum of their keyed hashes: equal for equal sets of entries, in any order and split in any way.
 ///
@@ -54,6 +54,19 @@ impl RowHasher {
             xxh3_128_with_secret(&entry, &self.secret)
         })
     }
+}
+
+/// Hashes the lines and the pushed metadata of some `rows`, to tell apart the entries that a stream has at one time. The hashes of metadata
+/// pairs are added, so their order does not matter. Processes compare these hashes with each other's, so they must not change.
+pub fn content_hashes<'a>(lines: impl Iterator<Item = &'a [u8]>, columns: &[Column], rows: Range<usize>) -> Vec<u128> {
+    let mut hashes: Vec<u128> = lines.map(xxh3_128).collect();
+    for column in columns.iter().filter(|column| !column.is_derived()) {
+        let seed = xxh3_64(column.name().as_bytes());
+        for (row, value) in column.present(rows.clone()) {
+            hashes[row - rows.start] = hashes[row - rows.start].wrapping_add(xxh3_128_with_seed(value, seed));
+        }
+    }
+    hashes
 }
 
 /// For each row, the sum of the hashes of its pushed pairs, which ignores column order. Empty if there are no pushed columns.

@@ -6,7 +6,7 @@ use crate::streams::StreamTable;
 use crate::totals::Totals;
 use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::WindowDigests;
-use crate::{FormatError, ObjectSection};
+use crate::{FormatError, MinuteDigests, ObjectSection};
 use skald_model::Timestamp;
 use std::borrow::Cow;
 use std::ops::Range;
@@ -29,6 +29,8 @@ pub struct Footer {
     pub streams: Extent,
     /// Location of the digests per stream and hour, if any; see [`Footer::open_digests`].
     pub digests: Option<Extent>,
+    /// The digests per stream and minute. Only the unmerged objects of a cluster have them.
+    pub minutes: Option<MinuteDigests>,
     pub blocks: Vec<BlockEntry>,
     /// The filters. If their description is corrupt, the rest of the object is still usable.
     pub filters: Result<FilterIndex, FormatError>,
@@ -58,7 +60,8 @@ impl Footer {
         let mut unpacker = Unpacker::new();
         let mut open = |section| open(trailer, section, bytes, &mut unpacker);
         let (info, directory, filters) = (open(Section::Info), open(Section::Directory), open(Section::Filters));
-        let (info, summary, extras) = info::parse(trailer.reader(Section::Info, &info?))?;
+        let raw_info = info?;
+        let (info, summary, extras) = info::parse(trailer.reader(Section::Info, &raw_info))?;
         let extent = trailer.section(Section::Directory);
         let times = (summary.min_time, summary.max_time);
         let blocks = directory::parse(trailer.reader(Section::Directory, &directory?), MAGIC.len() as u64, times)?;
@@ -71,10 +74,14 @@ impl Footer {
         let filters_end = extras.digests.map_or(streams.offset, |digests| digests.offset);
         let filters = filters.and_then(|raw| parse_filters(trailer, &raw, body_end..filters_end, blocks.len()));
         let stream_count = blocks.last().and_then(|block| block.runs.last()).map_or(0, |run| run.stream + 1);
-        let info::Extras { opened, digests, deletes } = extras;
+        let info::Extras { opened, digests, deletes, minutes } = extras;
+        let minutes = minutes
+            .map(|raw| MinuteDigests::parse(trailer.reader(Section::Info, raw), info.day, rows_by_stream(&blocks).into_iter()))
+            .transpose()?;
         let stream = |run: Option<&Run>| run.map_or(0, |run| run.stream);
         let stream_spans = blocks.iter().map(|block| (stream(block.runs.first()), stream(block.runs.last()))).collect();
         let heap_bytes = blocks.iter().map(block_bytes).sum::<usize>() + info.replaces.iter().map(|name| name.len() + 24).sum::<usize>();
+        let heap_bytes = heap_bytes + minutes.as_ref().map_or(0, MinuteDigests::heap_bytes);
         let totals = Totals::of(&blocks);
         let heap_bytes = heap_bytes + totals.heap_bytes() + filters.as_ref().map_or(0, FilterIndex::heap_bytes);
         Ok(Footer {
@@ -86,6 +93,7 @@ impl Footer {
             stream_count,
             streams,
             digests,
+            minutes,
             blocks,
             filters,
             stream_spans,
@@ -158,6 +166,15 @@ impl Footer {
     pub fn heap_bytes(&self) -> usize {
         self.heap_bytes
     }
+}
+
+fn rows_by_stream(blocks: &[BlockEntry]) -> Vec<u64> {
+    let mut rows = Vec::new();
+    for run in blocks.iter().flat_map(|block| &block.runs) {
+        rows.resize(run.stream as usize + 1, 0);
+        rows[run.stream as usize] += u64::from(run.rows);
+    }
+    rows
 }
 
 fn block_bytes(block: &BlockEntry) -> usize {

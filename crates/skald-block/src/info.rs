@@ -13,6 +13,8 @@ const OPENED: u64 = 2;
 const DIGESTS: u64 = 4;
 /// Field: number of the last delete applied.
 const DELETES: u64 = 6;
+/// Field: the digests of minutes.
+const MINUTES: u64 = 8;
 
 /// An object's owner and origin, as set by its writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,13 +36,15 @@ pub struct ObjectInfo {
 
 /// Fields that older objects lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Extras {
+pub(crate) struct Extras<'a> {
     /// When the generation was opened.
     pub(crate) opened: Option<Timestamp>,
     /// Location of the hourly digests.
     pub(crate) digests: Option<Extent>,
     /// Number of the last delete applied.
     pub(crate) deletes: u64,
+    /// The raw digests of minutes.
+    pub(crate) minutes: Option<&'a [u8]>,
 }
 
 /// Totals over all blocks of an object.
@@ -75,7 +79,7 @@ impl ObjectInfo {
     }
 }
 
-pub(crate) fn encode(info: &ObjectInfo, summary: &ObjectSummary, extras: &Extras, version: u32) -> Vec<u8> {
+pub(crate) fn encode(info: &ObjectInfo, summary: &ObjectSummary, extras: &Extras<'_>, version: u32) -> Vec<u8> {
     let mut out = Vec::new();
     put_bytes(&mut out, info.tenant.as_str().as_bytes());
     put_signed(&mut out, i64::from(info.day.0));
@@ -96,7 +100,7 @@ pub(crate) fn encode(info: &ObjectInfo, summary: &ObjectSummary, extras: &Extras
     out
 }
 
-fn encode_extras(extras: &Extras, version: u32) -> Vec<(u64, Vec<u8>)> {
+fn encode_extras(extras: &Extras<'_>, version: u32) -> Vec<(u64, Vec<u8>)> {
     let field = |tag, put: &dyn Fn(&mut Vec<u8>)| {
         let mut value = Vec::new();
         put(&mut value);
@@ -110,10 +114,11 @@ fn encode_extras(extras: &Extras, version: u32) -> Vec<(u64, Vec<u8>)> {
         })
     });
     let deletes = (extras.deletes > 0).then(|| field(DELETES, &|value| put_varint(value, extras.deletes)));
-    opened.into_iter().chain(digests).chain(deletes).collect()
+    let minutes = extras.minutes.map(|raw| (MINUTES, raw.to_vec()));
+    opened.into_iter().chain(digests).chain(deletes).chain(minutes).collect()
 }
 
-fn parse_extras(reader: &mut Reader<'_>) -> Result<Extras, FormatError> {
+fn parse_extras<'a>(reader: &mut Reader<'a>) -> Result<Extras<'a>, FormatError> {
     let mut extras = Extras::default();
     take_fields(reader, |tag, value| {
         match tag {
@@ -123,6 +128,7 @@ fn parse_extras(reader: &mut Reader<'_>) -> Result<Extras, FormatError> {
                 extras.digests = Some(Extent::take(value, ObjectSection::Digests, &mut offset)?);
             }
             DELETES => extras.deletes = value.varint()?,
+            MINUTES => extras.minutes = Some(value.take(value.rest().len())?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -130,7 +136,7 @@ fn parse_extras(reader: &mut Reader<'_>) -> Result<Extras, FormatError> {
     Ok(extras)
 }
 
-pub(crate) fn parse(mut reader: Reader<'_>) -> Result<(ObjectInfo, ObjectSummary, Extras), FormatError> {
+pub(crate) fn parse(mut reader: Reader<'_>) -> Result<(ObjectInfo, ObjectSummary, Extras<'_>), FormatError> {
     let tenant = TenantId::parse(reader.text()?).map_err(|_| reader.malformed("the tenant is no tenant id"))?;
     let day = Day(i32::try_from(reader.signed()?).map_err(|_| reader.malformed("the day is out of range"))?);
     let class = reader.text()?.to_owned();

@@ -139,7 +139,8 @@ impl JoinError {
 /// itself; flushes and joins guarantee that.
 ///
 /// The result replaces `info.replaces`, the inputs, and everything they replaced. The output is deterministic. It is identical to what an
-/// [`ObjectWriter`] would write for all rows at once, unless blocks are split for having too many metadata names.
+/// [`ObjectWriter`] would write for all rows at once, unless blocks are split for having too many metadata names. It has digests of minutes
+/// if an input has.
 ///
 /// Memory: the output, plus each input's footer, labels, one stored group, one decoded block and a copy of some of its rows. It does not depend on the number
 /// of rows per stream or timestamp. Each block is read and decoded once, except blocks holding a single timestamp of a stream that is in
@@ -173,6 +174,8 @@ fn join(
         let selection = Selection::new(streams, TimeRange::ALL, None, None);
         slices.push(JoinSlice { name: &input.name, object: input.object, footer, streams, selection });
     }
+    let detailed = opened.iter().filter_map(|(footer, _)| footer.minutes.as_ref()).map(|minutes| minutes.detailed());
+    let options = WriterOptions { minute_digests: detailed.reduce(|all, more| &all | &more), ..options };
     let info = info.replacing(slices.iter().map(|slice| (slice.name, slice.footer)));
     let mut objects = join_selected(&slices, &JoinTarget { info, options, borders: Vec::new() }, sieve, instant_rows)?;
     objects.pop().ok_or(JoinError::Write(EncodeError::Empty))

@@ -13,7 +13,7 @@
 //! 2. [`Footer::open_streams`] returns a [`StreamTable`], which maps labels to stream numbers if these are not yet known.
 //!    [`Footer::runs_of`] maps a stream number to blocks and runs, with their times and counts.
 //! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] rule out blocks that cannot contain a string, value or id.
-//! 4. [`Footer::open_digests`] shows whether two objects have the same rows for a stream and hour.
+//! 4. [`Footer::open_digests`] shows whether two objects have the same rows for a stream and hour, [`Footer::minutes`] for a minute.
 //! 5. [`Decoder`] decodes one timestamp column, metadata column or frame of lines at a time.
 //! 6. [`ColumnarFrame`] reads individual rows and fields of a columnar frame.
 //!
@@ -35,8 +35,10 @@ mod info;
 mod join;
 mod layout;
 mod merge;
+mod minutes;
 mod packed;
 mod rewrite;
+mod stand_in;
 mod streams;
 mod totals;
 mod trailer;
@@ -49,7 +51,7 @@ pub use columnar::{
     Capture, ColumnarFrame, FieldChoice, FieldName, FieldPage, FieldRanges, FieldSlot, Hole, Likeness, Outline, Projection, Syntax, Text,
 };
 pub use decode::Decoder;
-pub use digest::{RowDigest, RowHasher};
+pub use digest::{RowDigest, RowHasher, content_hashes};
 pub use directory::{BlockEntry, ColumnEntry, DERIVED_VALUE_BYTES, FrameEntry, LEVEL_SLOTS, OTHER_LEVEL, Run};
 pub use error::{EncodeError, FormatError, ObjectSection};
 pub use extent::{Codec, Extent};
@@ -58,7 +60,9 @@ pub use footer::{Footer, RunRef};
 pub use info::{ObjectInfo, ObjectSummary};
 pub use join::{JoinError, JoinInput, JoinSlice, JoinTarget, KeepAll, ReadAt, RowKey, Selection, Sieve, join_objects, join_slices};
 pub use merge::{MergeError, Merged, merge_rows, slice_rows};
+pub use minutes::{Minute, MinuteDigest, MinuteDigests};
 pub use rewrite::{parts_of, rewrite_part};
+pub use stand_in::{Omitted, StandIns, metadata_volumes, row_hashes};
 pub use streams::StreamTable;
 pub use totals::StreamTotals;
 pub use trailer::{Section, Trailer};

@@ -38,7 +38,8 @@ pub fn rewrite_part(object: &Bytes, part: ObjectSection, change: impl FnOnce(&mu
         let extent = trailer.section(section);
         let raw = match section {
             Section::Info => {
-                let extras = Extras { opened: footer.opened, digests, deletes: footer.deletes };
+                let minutes = footer.minutes.as_ref().map(|minutes| &minutes.raw[..]);
+                let extras = Extras { opened: footer.opened, digests, deletes: footer.deletes, minutes };
                 info::encode(&footer.info, &footer.summary, &extras, trailer.version())
             }
             Section::Directory => directory::encode(&blocks, footer.summary.min_time, trailer.version()),

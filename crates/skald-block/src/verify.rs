@@ -2,6 +2,7 @@ use crate::block::{count_levels, weigh_metadata};
 use crate::directory::BlockEntry;
 use crate::extent::{Extent, Unpacker};
 use crate::filter::{FilterIndex, StoredFilters};
+use crate::minutes::MinuteDigester;
 use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::Digester;
 use crate::{Decoder, Footer, FormatError, ObjectSection};
@@ -67,6 +68,7 @@ fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut 
     let digests = verify_digests(object, footer, found);
     let (mut decoder, mut digester, before) = (Decoder::new(), Digester::new(&footer.info), found.len());
     let streams = footer.open_streams(slice(object, footer.streams.range())).map_err(|error| found.push(error)).ok();
+    let mut minutes = footer.minutes.as_ref().map(|stored| MinuteDigester::new(footer.info.day, stored.detailed()));
     let mut last = None;
     for block in &footer.blocks {
         match verify_block(object, block, &mut decoder) {
@@ -75,8 +77,10 @@ fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut 
                     for run in &block.runs {
                         if last.replace(run.stream) != Some(run.stream) {
                             digester.end_stream();
+                            minutes.iter_mut().for_each(MinuteDigester::end_stream);
                         }
                         digester.add(&streams.labels(run.stream), &rows, run.row_range());
+                        minutes.iter_mut().for_each(|minutes| minutes.add(&rows, run.row_range()));
                     }
                 }
                 if filters.as_ref().is_some_and(|filters| !filters.cover(block.number, &rows)) {
@@ -89,6 +93,9 @@ fn verify_parts(object: &Bytes, trailer: &Trailer, footer: &Footer, found: &mut 
     if found.len() == before {
         if digester.total != footer.summary.digest {
             found.push(trailer.section(Section::Info).malformed("the digest is not that of the rows"));
+        }
+        if minutes.and_then(|minutes| minutes.finish(usize::MAX)).as_ref() != footer.minutes.as_ref().map(|stored| &stored.raw) {
+            found.push(trailer.section(Section::Info).malformed("the digests of minutes are not those of the rows"));
         }
         if let Some((extent, raw)) = digests
             && digester.finish().as_ref() != Some(&raw)

@@ -4,17 +4,22 @@ use crate::directory::{self, BlockEntry};
 use crate::extent::{Packer, Unpacker};
 use crate::filter::FilterBuilder;
 use crate::info::{self, Extras, ObjectInfo, ObjectSummary};
+use crate::minutes::{Minute, MinuteDigester};
 use crate::trailer::{MAGIC, Section, Trailer};
 use crate::windows::Digester;
 use crate::{BLOCK_LINE_BYTES, EncodeError, ObjectSection, ROW_BYTES_MAX, layout, streams};
 use bytes::Bytes;
 use skald_model::{Day, Labels, Rows, Timestamp};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Hourly digests are omitted if they exceed both this size and the following share of the object. Streams with few rows are compared just
 /// as fast without them.
 const DIGESTS_SMALL: usize = 64 << 10;
 const DIGESTS_SHARE: usize = 50;
+/// The share for the digests of minutes, and their largest size. Every reader of the footer fetches them.
+const MINUTES_SHARE: usize = 8;
+const MINUTES_MAX: usize = 4 << 20;
 
 /// Maximum metadata bytes per block of version 3.
 const METADATA_BYTES_V3: usize = 4 << 20;
@@ -46,12 +51,21 @@ pub struct WriterOptions {
     pub frame_bytes: usize,
     /// Whether to store a block's lines as one columnar frame when that is worthwhile. Slower to write, but smaller and faster to query.
     pub columnar: bool,
+    /// If set, the footer gets a digest per stream and minute, and for these minutes the hash of each row.
+    pub minute_digests: Option<BTreeSet<Minute>>,
 }
 
 impl WriterOptions {
     /// For objects that are written once more by a merge. In version 3 their lines stay text.
     pub fn quick(version: FormatVersion) -> Self {
-        WriterOptions { version, level: 1, block_bytes: 512 << 10, frame_bytes: 512 << 10, columnar: version >= FormatVersion::V4 }
+        WriterOptions {
+            version,
+            level: 1,
+            block_bytes: 512 << 10,
+            frame_bytes: 512 << 10,
+            columnar: version >= FormatVersion::V4,
+            minute_digests: None,
+        }
     }
 
     /// For objects that are kept for long and read often.
@@ -97,6 +111,7 @@ pub struct ObjectWriter {
     last_time: i64,
     blocks: Vec<BlockEntry>,
     digester: Digester,
+    minutes: Option<MinuteDigester>,
     /// The block that is being filled.
     open: BlockBuilder,
 }
@@ -122,6 +137,7 @@ impl ObjectWriter {
             last_time: i64::MIN,
             blocks: Vec::new(),
             digester: Digester::new(&info),
+            minutes: options.minute_digests.clone().map(|detailed| MinuteDigester::new(info.day, detailed)),
             open: BlockBuilder::default(),
             options: WriterOptions { block_bytes, frame_bytes, ..options },
             info,
@@ -179,6 +195,9 @@ impl ObjectWriter {
             self.begin_stream(labels)?;
         }
         self.digester.add(labels, rows, span.clone());
+        if let Some(minutes) = &mut self.minutes {
+            minutes.add(rows, span.clone());
+        }
         let number = self.streams.len() as u32 - 1;
         let line_bytes = self.options.block_bytes;
         let size = BlockSize { line_bytes, metadata_bytes: if self.is_paged() { line_bytes } else { METADATA_BYTES_V3 } };
@@ -200,6 +219,9 @@ impl ObjectWriter {
             return Err(EncodeError::ObjectTooLarge { what: "streams" });
         }
         self.digester.end_stream();
+        if let Some(minutes) = &mut self.minutes {
+            minutes.end_stream();
+        }
         self.streams.push(labels.clone());
         // Start a new stream in a fresh block if the current one is nearly full.
         if !self.open.is_empty() && self.open.line_bytes() >= self.options.block_bytes / 8 * 7 {
@@ -283,9 +305,12 @@ impl ObjectWriter {
             Some(raw) => Some(self.packer.append(&mut self.out, &raw, ObjectSection::Digests, "digests")?),
             None => None,
         };
+        let room = (self.out.len() / MINUTES_SHARE).clamp(DIGESTS_SMALL, MINUTES_MAX);
+        let minutes = self.minutes.and_then(|minutes| minutes.finish(room));
+        let extras = Extras { opened: self.opened, digests, deletes: self.deletes, minutes: minutes.as_deref() };
         let sections = [
             streams::encode(&self.streams),
-            info::encode(&self.info, &summary, &Extras { opened: self.opened, digests, deletes: self.deletes }, version),
+            info::encode(&self.info, &summary, &extras, version),
             directory::encode(&self.blocks, min_time, version),
             filters.encode(),
         ];

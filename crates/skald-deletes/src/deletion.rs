@@ -55,6 +55,11 @@ impl Deletion {
         self.pipeline.passes_everything().then_some(self.range)
     }
 
+    /// The range in which it has to see whole entries, or `None` if it has no filter.
+    pub fn filtered_range(&self) -> Option<TimeRange> {
+        (!self.pipeline.passes_everything()).then_some(self.range)
+    }
+
     /// The row data needed to evaluate it.
     pub fn needs(&self) -> &RequiredColumns {
         self.pipeline.needs()

@@ -69,7 +69,7 @@ pub(crate) fn info() -> ObjectInfo {
 }
 
 fn options() -> WriterOptions {
-    WriterOptions { block_bytes: 1200, frame_bytes: 500, ..WriterOptions::default() }
+    WriterOptions { block_bytes: 1200, frame_bytes: 500, minute_digests: Some(Default::default()), ..WriterOptions::default() }
 }
 
 fn rows(from: u64, count: u64) -> Rows {

@@ -2,15 +2,17 @@
 
 use crate::memtable::Memtable;
 use crate::metrics::Metrics;
+use crate::outages::Outages;
 use crate::settings::Settings;
 use crate::shared::{SealedMemtable, Shared};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use skald_block::{EncodeError, EncodedObject, FormatVersion, MergeError, ObjectInfo, ObjectWriter, WriterOptions, merge_rows};
+use skald_block::{EncodeError, EncodedObject, FormatVersion, MergeError, Minute, ObjectInfo, ObjectWriter, WriterOptions, merge_rows};
 use skald_model::seam::{Seams, run_blocking, run_on_pool};
 use skald_model::{Backoff, Day, DiskId, Generation, Rows, TenantId, Timestamp};
 use skald_runtime::chain;
 use skald_store::{Catalog, ObjectName, ObjectVersion, PublishError, TableId};
 use skald_wal::Wal;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -44,6 +46,8 @@ pub(crate) struct Flusher {
     flushed: Notify,
     /// See [`Flusher::unflushed_from`].
     unflushed_from: AtomicU64,
+    /// Only a replica has them.
+    pub(crate) outages: Option<Outages>,
 }
 
 /// Why a memtable could not be flushed.
@@ -94,6 +98,7 @@ impl Flusher {
             object_version: settings.object_version.clone(),
             flushed: Notify::new(),
             unflushed_from,
+            outages: None,
         }
     }
 
@@ -147,7 +152,8 @@ impl Flusher {
     async fn encode_object(&self, memtable: &Arc<Memtable>, tenant: TenantId, day: Day) -> Result<(ObjectName, EncodedObject), FlushError> {
         let name = ObjectName::incoming(TableId { tenant: tenant.clone(), day }, self.disk_id, memtable.at(), CLASS);
         let (memtable, owner, disk_id, version) = (memtable.clone(), tenant.clone(), self.disk_id, self.object_version.or_oldest());
-        let encode = move || encode(&memtable, &owner, day, disk_id, version);
+        let minutes = self.outages.as_ref().map(Outages::minutes);
+        let encode = move || encode(&memtable, &owner, day, disk_id, version, minutes);
         let encoded = run_on_pool(self.seams.cpu.as_ref(), encode).await.map_err(|_| FlushError::Stopped)?;
         let (object, duplicates) = encoded.map_err(|source| FlushError::Encode { tenant, day, source })?;
         self.metrics.flush_duplicates.inc_by(duplicates);
@@ -223,6 +229,7 @@ fn encode(
     day: Day,
     disk: DiskId,
     version: FormatVersion,
+    minute_digests: Option<BTreeSet<Minute>>,
 ) -> Result<(EncodedObject, u64), EncodeFailure> {
     let at = memtable.at();
     let info = ObjectInfo {
@@ -234,7 +241,8 @@ fn encode(
         part: at.part,
         replaces: Vec::new(),
     };
-    let writer = ObjectWriter::new(info, WriterOptions::quick(version)).map_err(EncodeFailure::Write)?;
+    let writer =
+        ObjectWriter::new(info, WriterOptions { minute_digests, ..WriterOptions::quick(version) }).map_err(EncodeFailure::Write)?;
     let mut writer = writer.opened_at(memtable.opened_at());
     let mut duplicates = 0;
     for stream in memtable.streams(tenant) {

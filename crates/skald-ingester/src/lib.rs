@@ -11,18 +11,20 @@
 //! - The flusher (`flush`) writes the data objects of sealed memtables, publishes them in the catalogue, deletes the WAL directory, and
 //!   drops the memtable last. `lent` counts the chunks that queries still hold.
 //! - `tail` passes rows to live tails once they are durable and readable.
-//! - `tallies` keeps digests by which the replicas of a cluster are compared.
+//! - `pushdown` leaves out of an answer what its query does not need.
+//! - `tallies` keeps digests by which the replicas of a cluster are compared. `outages` says where objects need finer ones.
 //! - `recovery` replays the WAL into sealed memtables at startup.
 
 mod commit;
-mod filtering;
 mod flush;
 mod http;
 mod lent;
 mod memtable;
 mod metrics;
+mod outages;
 mod pending;
 mod pressure;
+mod pushdown;
 mod recovery;
 mod service;
 mod settings;

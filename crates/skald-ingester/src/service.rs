@@ -1,12 +1,13 @@
 //! The ingester as its callers see it: push, select, seal, stop.
 
 use crate::commit::{Command, Committer};
-use crate::filtering::filtered;
 use crate::flush::Flusher;
 use crate::memtable::Memtable;
 use crate::metrics::{Metrics, Reason};
+use crate::outages::Outages;
 use crate::pending::{PendingPush, Reservation, encode_record, entries, pending_streams, too_large};
 use crate::pressure::Load;
+use crate::pushdown::{Narrowed, Narrowing, QueryPool};
 use crate::recovery::{self, RECORD_BYTES_MAX, Recovered, RecoveryError, Replayer};
 use crate::settings::Settings;
 use crate::shared::{OnFullDisk, Shared};
@@ -19,7 +20,7 @@ use futures::channel::oneshot;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_config::{Config, TenantLimits};
-use skald_logql::exec::{LineFilters, Selectors};
+use skald_logql::exec::Selectors;
 use skald_model::seam::{Seams, WorkDropped, run_on_pool, run_steps, within};
 use skald_model::{DiskId, ErrorKind, Generation, LogPosition, TenantId};
 use skald_rpc::{
@@ -88,6 +89,7 @@ struct Inner {
     catalog: Arc<Catalog>,
     commands: Sender<Command>,
     flusher: Arc<Flusher>,
+    query_pool: QueryPool,
     seams: Seams,
     metrics: Metrics,
     queue_bytes: Arc<AtomicUsize>,
@@ -136,8 +138,9 @@ impl Ingester {
         let tails = Arc::new(Tails::new(metrics.clone()));
         let tallies = is_replica.then(|| Arc::new(TallyBook::new((settings.memory_budget / BUDGET_PER_TALLY) as usize)));
         let (commands, inbox) = tokio::sync::mpsc::channel(QUEUE_LEN_MAX);
-        let flusher =
-            Arc::new(Flusher::new(shared.clone(), wal.clone(), catalog.clone(), known_as, seams.clone(), metrics.clone(), &settings));
+        let mut flusher = Flusher::new(shared.clone(), wal.clone(), catalog.clone(), known_as, seams.clone(), metrics.clone(), &settings);
+        flusher.outages = is_replica.then(|| Outages::new(config.ring.replication_factor));
+        let flusher = Arc::new(flusher);
         flusher.clone().start();
         let committer = Committer {
             shared: shared.clone(),
@@ -164,6 +167,7 @@ impl Ingester {
             catalog,
             commands,
             flusher,
+            query_pool: QueryPool::new(seams.cpu.clone()),
             metrics,
             queue_bytes: Arc::default(),
             queue_bytes_max,
@@ -321,7 +325,7 @@ impl Ingester {
     }
 
     async fn selected(&self, tenant: TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, line_filters, range, listing, with_objects, replication, .. } = request;
+        let SelectRequest { selectors, pushdown, range, listing, with_objects, replication, .. } = request;
         let (cpu, disk) = (&self.inner.seams.cpu, self.inner.known_as);
         let stopped = |stopped: WorkDropped| SelectError::Unavailable(stopped.to_string());
         let steps = if Selectors::are_at_hand(&selectors) { 0 } else { usize::MAX };
@@ -337,14 +341,8 @@ impl Ingester {
             false => (Vec::new(), Duration::MAX),
         };
         let streams: usize = memtables.iter().map(|memtable| memtable.stream_count(&tenant)).sum();
-        // Comparing replicas may hash or copy rows.
-        let rows = if matches!(replication, Replication::Ignore) || streams == 0 {
-            0
-        } else {
-            memtables.iter().map(|memtable| memtable.rows()).sum()
-        };
-        let steps = streams + rows as usize + tallied.as_ref().map_or(0, Snapshot::stream_count);
-        let steps = if line_filters.is_empty() || streams == 0 { steps } else { usize::MAX };
+        let steps = streams + tallied.as_ref().map_or(0, Snapshot::stream_count);
+        let minutes_from = if let Replication::Tally { minutes_from, .. } = replication { minutes_from } else { None };
         let select = move || {
             let of = |memtable: &Arc<Memtable>| {
                 let streams = memtable.select(&tenant, &selectors, range, listing.is_some());
@@ -352,18 +350,13 @@ impl Ingester {
             };
             let mut rows: Vec<SelectedRows> = memtables.iter().map(of).collect();
             listing.iter().for_each(|listing| listing.keep_examples(&mut rows));
-            let mut tallies = tallied.map(|tallied| tallied.select(&selectors, range));
-            replication.apply(&mut rows, tallies.as_mut());
-            let has_rows = listing.is_none() && rows.iter().any(|rows| !rows.streams.is_empty());
-            (rows, tallies, (has_rows && !line_filters.is_empty()).then(|| LineFilters::parse(&line_filters)))
+            (rows, tallied.map(|tallied| tallied.select(&selectors, range, minutes_from)))
         };
-        let (rows, tallies, filters) = run_steps(cpu.as_ref(), steps, select).await.map_err(stopped)?;
-        let rows = match filters {
-            Some(filters) => filtered(rows, filters, cpu.clone()),
-            None => stream::iter(rows).map(Ok).boxed(),
-        };
+        let (rows, tallies) = run_steps(cpu.as_ref(), steps, select).await.map_err(stopped)?;
+        let narrowing = Narrowing::new(pushdown, range, self.inner.query_pool.clone());
+        let Narrowed { answered, tallies, rows } = narrowing.answer(rows, replication, tallies).await?;
         let objects = objects.into_iter().map(|(name, size, is_stored)| FlushedObject { name, size, is_stored }).collect();
-        let covered = vec![Coverage { disk, generations, objects, reaches_back, tallies, copies: None }];
+        let covered = vec![Coverage { disk, generations, objects, reaches_back, answered, tallies, copies: None }];
         Ok(Selected { covered, missing: Vec::new(), rows })
     }
 
@@ -377,6 +370,9 @@ impl skald_rpc::Ingester for Ingester {
     #[instrument(name = "append", skip_all)]
     async fn push(&self, tenant: &TenantId, batch: PushBatch) -> Result<Durability, PushError> {
         self.check_running().map_err(PushError::Unavailable)?;
+        if let Some(outages) = &self.inner.flusher.outages {
+            outages.note(&batch);
+        }
         let ((streams, refusals), is_backfill) = (pending_streams(batch.streams), batch.is_backfill);
         for refusal in &refusals {
             self.inner.metrics.refused.get_or_create(&Reason { reason: refusal.reason }).inc_by(refusal.entries as u64);
@@ -501,7 +497,7 @@ mod tests {
     fn select(selector: &str, time_left: Option<Duration>) -> SelectRequest {
         SelectRequest {
             selectors: vec![selector.to_owned()],
-            line_filters: String::new(),
+            pushdown: Default::default(),
             range: TimeRange::ALL,
             listing: None,
             with_objects: false,

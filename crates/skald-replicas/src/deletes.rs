@@ -20,7 +20,7 @@ impl Replicas {
         // Any call carries the number, and ingesters of every release answer this one.
         let nothing = SelectRequest {
             selectors: Vec::new(),
-            line_filters: String::new(),
+            pushdown: Default::default(),
             range: TimeRange::new(Timestamp(0), Timestamp(0)),
             listing: Some(Listing::Names),
             with_objects: false,

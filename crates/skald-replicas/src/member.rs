@@ -116,7 +116,7 @@ mod tests {
         let ingester = InRing::new(cluster.nodes[0].clone(), DiskId(1), known, stands, cluster.ring.clone());
         let request = SelectRequest {
             selectors: vec!["{app=\"a\"}".to_owned()],
-            line_filters: String::new(),
+            pushdown: Default::default(),
             range: TimeRange::ALL,
             listing: None,
             with_objects: false,

@@ -1,12 +1,14 @@
 //! Selects from all ingesters.
 
+mod minutes;
+
 use crate::Inner;
 use crate::asking::{MemberAnswers, patience};
 use crate::members::Contact;
 use futures::future::{BoxFuture, FutureExt, try_join_all};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use skald_model::seam::within;
-use skald_model::{DiskId, TenantId};
+use skald_model::{DiskId, TenantId, TimeRange};
 use skald_ring::Member;
 use skald_rpc::{Copies, Ingester, Replication, Replies, Reply, ReplyOutcome, SelectError, SelectRequest, Selected, SelectedRows, Tallies};
 use std::sync::Arc;
@@ -41,10 +43,19 @@ impl Drop for PendingSelect {
 
 impl Inner {
     pub(crate) async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let replication = if request.listing.is_some() { Replication::Ignore } else { Replication::Tally { rows_max: ROWS_AT_ONCE_MAX } };
+        let tally = |minutes_from| Replication::Tally { rows_max: ROWS_AT_ONCE_MAX, minutes_from };
+        let replication = if request.listing.is_some() { Replication::Ignore } else { tally(None) };
         // Every copy of an entry counts against the budget, since all are held until the result is built.
         let room = Arc::new(AtomicU64::new(request.room));
         let mut asked = self.select_from_all(tenant, &SelectRequest { replication, ..request.clone() }, &room).await?;
+        let tallies = asked.answers.iter().flat_map(|(_, (selected, _))| &selected.covered).flat_map(|covered| &covered.tallies);
+        let minutes_from = minutes::worth_comparing(tallies.collect(), request.range.intersection(answered_by_all(&asked)));
+        // Only scans name their times. A volume counts the fullest replica of a stream, so its hours must not be spread over several.
+        if minutes_from.is_some() && !request.pushdown.times.is_empty() {
+            drop(asked);
+            room.store(request.room, Ordering::Relaxed);
+            asked = self.select_from_all(tenant, &SelectRequest { replication: tally(minutes_from), ..request.clone() }, &room).await?;
+        }
         match self.one_copy(tenant, &request, &room, &mut asked).await {
             Ok(()) => {}
             Err(SelectError::NoRoom) => return Err(SelectError::NoRoom),
@@ -116,6 +127,7 @@ impl Inner {
     ) -> Result<(), SelectError> {
         // Always the same order, so that caches keep serving the same replica's objects.
         asked.answers.sort_by_key(|(disk, _)| *disk);
+        let answered = answered_by_all(asked);
         let (mut known, mut calls) = (Default::default(), Vec::new());
         for (disk, answer) in &mut asked.answers {
             let [covered] = &mut answer.0.covered[..] else { continue };
@@ -123,7 +135,8 @@ impl Inner {
             let Some(mut tallies) = covered.tallies.take() else { continue };
             let copies = Arc::new(Copies::find(&tallies, &mut known));
             covered.copies = Some(copies.clone());
-            tallies.withheld.retain(|chunk| copies.need(chunk));
+            covered.answered = answered;
+            tallies.withheld.retain(|chunk| answered.overlaps(chunk.times.0, chunk.times.1) && copies.need(chunk));
             let mut collected = self.chunks.look_up(tenant, *disk, &tallies.withheld);
             if collected.is_all_cached() {
                 answer.1.extend(collected.into_rows());
@@ -134,6 +147,7 @@ impl Inner {
             let contact = self.members.contact(&member.address).map_err(SelectError::Unavailable)?;
             let request = SelectRequest {
                 replication: Replication::Skip { copies: copies.clone(), cached: std::mem::take(&mut collected.cached) },
+                range: request.range.intersection(answered),
                 ..request.clone()
             };
             let second = self.select_from(member, contact, tenant, request, room);
@@ -141,7 +155,10 @@ impl Inner {
                 let (selected, fetched) = second.await?;
                 self.chunks.fill(tenant, &mut collected, fetched);
                 *answer = (selected, collected.into_rows());
-                answer.0.covered.iter_mut().for_each(|covered| covered.copies = Some(copies.clone()));
+                for covered in &mut answer.0.covered {
+                    covered.copies = Some(copies.clone());
+                    covered.answered = covered.answered.intersection(answered);
+                }
                 Ok(())
             });
         }
@@ -174,6 +191,12 @@ pub(crate) async fn ask(
         rows.push(piece);
     }
     Ok((selected, rows))
+}
+
+/// The times for which every answer is complete.
+fn answered_by_all(asked: &MemberAnswers<CompleteAnswer, SelectError>) -> TimeRange {
+    let covered = asked.answers.iter().flat_map(|(_, (selected, _))| &selected.covered);
+    covered.fold(TimeRange::ALL, |all, covered| all.intersection(covered.answered))
 }
 
 fn entries_of(rows: &[SelectedRows]) -> u64 {

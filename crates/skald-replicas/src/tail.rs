@@ -104,7 +104,7 @@ impl TailSubject {
     async fn held(&self, contact: &Contact, disk: DiskId, range: TimeRange) -> Result<(Vec<SelectedRows>, bool), TailError> {
         let request = SelectRequest {
             selectors: self.request.selectors().to_vec(),
-            line_filters: String::new(),
+            pushdown: Default::default(),
             range,
             listing: None,
             with_objects: true,

@@ -7,6 +7,7 @@ mod channel;
 mod client;
 mod copies;
 mod errors;
+mod pushdown;
 mod rows;
 mod server;
 mod shares;

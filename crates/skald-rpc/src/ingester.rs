@@ -1,6 +1,7 @@
 use crate::copies::{Copies, Replication, Tallies};
 use crate::frame::Frame;
 use crate::listing::Listing;
+use crate::pushdown::Pushdown;
 use crate::replies::Replies;
 use crate::tail::{TailError, TailRequest, TailStream};
 use async_trait::async_trait;
@@ -84,8 +85,7 @@ impl Durability {
 pub struct SelectRequest {
     /// LogQL selectors. Streams that match any of them are returned.
     pub selectors: Vec<String>,
-    /// LogQL such as `|= "a" != "b"`; entries whose lines do not pass may be left out.
-    pub line_filters: String,
+    pub pushdown: Pushdown,
     /// Chunks with no entry in this range are skipped. Returned chunks may extend beyond it.
     pub range: TimeRange,
     /// If set, streams come without rows, and those that add nothing to the listing may be left out.
@@ -123,6 +123,8 @@ pub struct Coverage {
     pub objects: Vec<FlushedObject>,
     /// A store listing older than this must be refreshed, because `objects` may lack objects stored since.
     pub reaches_back: Duration,
+    /// The response is complete only for these times. They are [`TimeRange::ALL`] unless a [`Limit`](crate::Limit) was reached.
+    pub answered: TimeRange,
     /// If asked for, and the ingester keeps them.
     pub tallies: Option<Tallies>,
     /// What readers may skip in this ingester's rows and objects. Set where answers are combined, and not sent over the wire.

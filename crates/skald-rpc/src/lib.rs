@@ -6,6 +6,7 @@ mod grpc;
 mod ingester;
 mod listing;
 mod log_marks;
+mod pushdown;
 mod querier;
 mod replies;
 mod share;
@@ -14,7 +15,7 @@ mod tail;
 mod trace;
 mod view;
 
-pub use copies::{ChunkId, Copies, Replication, Tallies, Tally, WithheldChunk};
+pub use copies::{ChunkId, Copies, MinuteTallies, Replication, Tallies, Tally, WithheldChunk};
 pub use frame::Frame;
 pub use grpc::{CallSettings, Dialer, IngesterClient, InvalidAddress, ShareClient, ingester_routes, share_routes};
 pub use ingester::{
@@ -23,6 +24,7 @@ pub use ingester::{
 };
 pub use listing::Listing;
 pub use log_marks::LogMarks;
+pub use pushdown::{Limit, Projection, Pushdown};
 pub use querier::{Querier, QueryFailure, Sample, TaggedQuery};
 pub use replies::{Replies, Reply, ReplyOutcome};
 pub use share::{EncodedShare, EvaluatedShare, ShareError, ShareEvaluator};

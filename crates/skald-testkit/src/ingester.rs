@@ -4,7 +4,7 @@ use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use skald_logql::exec::Selectors;
-use skald_model::{DiskId, Generation, GenerationPart, StreamChunks, StreamRows, TenantId};
+use skald_model::{DiskId, Generation, GenerationPart, StreamChunks, StreamRows, TenantId, TimeRange};
 use skald_rpc::{
     Coverage, Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, SelectedRows, TailBatch,
     TailError, TailRequest, TailStream,
@@ -107,6 +107,7 @@ impl Ingester for FakeIngester {
             generations: vec![generation],
             objects: Vec::new(),
             reaches_back: Duration::MAX,
+            answered: TimeRange::ALL,
             tallies: None,
             copies: None,
         };

@@ -8,6 +8,7 @@ mod clients;
 mod clouds;
 mod cluster_faults;
 mod cluster_mishaps;
+mod cluster_reads;
 mod cluster_tail;
 mod common;
 mod compare;

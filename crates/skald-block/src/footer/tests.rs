@@ -75,7 +75,7 @@ fn a_digest_that_is_not_that_of_the_rows_is_found() {
     let footer = parse(&object()).expect("sound");
     let digest = RowDigest { sum: footer.summary.digest.sum ^ 1, ..footer.summary.digest };
     let with_summary = |summary| {
-        let extras = info::Extras { opened: footer.opened, digests: footer.digests, deletes: footer.deletes };
+        let extras = info::Extras { opened: footer.opened, digests: footer.digests, deletes: footer.deletes, minutes: None };
         with_section(&object(), Section::Info, |raw| *raw = info::encode(&footer.info, &summary, &extras, VERSION))
     };
     let changed = with_summary(ObjectSummary { digest, ..footer.summary });
@@ -117,7 +117,7 @@ fn a_field_that_must_be_understood_refuses_the_object_and_another_does_not() {
 fn footer_fields(object: &[u8]) -> usize {
     let footer = parse(object).expect("sound");
     let encode = |extras, version| info::encode(&footer.info, &footer.summary, &extras, version).len();
-    encode(info::Extras { opened: footer.opened, digests: footer.digests, deletes: footer.deletes }, VERSION)
+    encode(info::Extras { opened: footer.opened, digests: footer.digests, deletes: footer.deletes, minutes: None }, VERSION)
         - encode(info::Extras::default(), 2)
 }
 

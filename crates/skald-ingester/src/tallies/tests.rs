@@ -39,11 +39,16 @@ impl Replica {
 
 /// The minutes in `range` that a query reads from each replica.
 fn read(replicas: &[Replica], range: TimeRange, now: Duration) -> Vec<Vec<i64>> {
+    read_by_minute(replicas, range, now, None)
+}
+
+/// The same, with the tallies of the minutes `from` one on.
+fn read_by_minute(replicas: &[Replica], range: TimeRange, now: Duration, from: Option<i64>) -> Vec<Vec<i64>> {
     let (selectors, mut known) = (of_app("a"), Default::default());
     let read = |replica: &Replica| {
         let mut taken = replica.taken.clone();
         if let Some(snapshot) = replica.book.snapshot(&tenant(), &selectors, now) {
-            let copies = Copies::find(&snapshot.select(&selectors, range), &mut known);
+            let copies = Copies::find(&snapshot.select(&selectors, range, from.map(|minute| Timestamp(minute * MINUTE_NS))), &mut known);
             taken.iter_mut().for_each(|rows| copies.strip(rows));
         }
         let times = taken.iter().flat_map(|rows| &rows.streams).flat_map(|stream| &stream.chunks).flat_map(|chunk| chunk.timestamps());
@@ -72,6 +77,13 @@ fn a_push_on_its_way_costs_only_itself_and_a_missed_one_its_hour() {
 }
 
 #[test]
+fn with_tallies_of_minutes_a_missed_push_costs_its_minute() {
+    let replicas = [Replica::with(&[&[61, 62], &[64]]), Replica::with(&[&[61, 62], &[63], &[64]]), Replica::with(&[&[61, 62], &[63]])];
+    assert_eq!(read_by_minute(&replicas, TimeRange::ALL, KEPT, Some(0)), [vec![61, 62, 64], vec![63], vec![]]);
+    assert_eq!(read_by_minute(&replicas, TimeRange::ALL, KEPT, Some(62)), [vec![61, 62, 64], vec![61, 63], vec![61]]);
+}
+
+#[test]
 fn a_book_is_emptied_by_age_and_by_size() {
     let old = Replica::with(&[&[1]]);
     old.book.sweep(KEPT);
@@ -89,6 +101,7 @@ proptest! {
     fn no_entry_is_lost_whatever_replicas_miss_or_forget(
         pushes in prop::collection::vec((prop::collection::vec(-60i64..120, 1..4), prop::array::uniform3(0..12), 0usize..4), 1..10),
         (start, end) in (-90i64..60, 0i64..150),
+        from in -90i64..120,
     ) {
         let range = TimeRange::new(Timestamp(start * MINUTE_NS), Timestamp(end * MINUTE_NS));
         let (mut replicas, mut now, mut all) = ([0; 3].map(|_| Replica::with(&[])), Duration::ZERO, BTreeSet::new());
@@ -106,6 +119,7 @@ proptest! {
                 all.extend(minutes.iter().filter(|minute| (start..end).contains(minute)));
             }
             prop_assert_eq!(&BTreeSet::from_iter(read(&replicas, range, now).concat()), &all);
+            prop_assert_eq!(&BTreeSet::from_iter(read_by_minute(&replicas, range, now, Some(from)).concat()), &all);
         }
     }
 }

@@ -20,7 +20,6 @@ pub use batch::{Batch, Lines, ReducedLines, Selection, Stats};
 pub use decolorize::decolorize;
 pub use error::EvalError;
 pub use filters::entry_selector::{EntrySelector, EntrySelectorError};
-pub use filters::line_filters::LineFilters;
 pub use filters::pattern_filter::LinePattern;
 pub use filters::probe::Probe;
 pub use filters::selector::{Selector, Selectors};

@@ -7,6 +7,7 @@ mod fragment;
 mod hints;
 mod log;
 mod metric;
+mod prefilter;
 mod quick;
 mod rewrite;
 mod stages;
@@ -25,6 +26,7 @@ pub use describe::{Operator, Property};
 pub use error::PlanError;
 pub use log::LogPlan;
 pub use metric::MetricPlan;
+pub use prefilter::Prefilter;
 pub use quick::is_quick;
 pub use rewrite::{Rewrite, Rewrites};
 

@@ -134,9 +134,9 @@ pub struct SelectRequest {
     pub labels_only: bool,
     #[prost(bool, tag = "6")]
     pub with_objects: bool,
-    /// LogQL such as `|= "a" != "b"`; entries whose lines do not pass may be left out.
+    /// LogQL stages such as `|= "a" | b="c"`; entries that do not pass may be left out. Release 0.3 applies only the leading line filters.
     #[prost(string, tag = "7")]
-    pub line_filters: ::prost::alloc::string::String,
+    pub filters: ::prost::alloc::string::String,
     /// Send tallies, and withhold the rows if they take more than this many bytes.
     #[prost(uint64, optional, tag = "8")]
     pub tally_rows_max: ::core::option::Option<u64>,
@@ -146,6 +146,45 @@ pub struct SelectRequest {
     /// With `labels_only`, one stream for each value of this label is enough, with no other label. If empty, one for each label name is.
     #[prost(string, optional, tag = "10")]
     pub listed_label: ::core::option::Option<::prost::alloc::string::String>,
+    /// Ascending. If there are any, entries at other times may be left out.
+    #[prost(message, repeated, tag = "11")]
+    pub times: ::prost::alloc::vec::Vec<TimeRange>,
+    #[prost(message, optional, tag = "12")]
+    pub limit: ::core::option::Option<Limit>,
+    #[prost(message, optional, tag = "13")]
+    pub projection: ::core::option::Option<Projection>,
+    /// With `tally_rows_max`: also send the tallies of the minutes from this time on.
+    #[prost(sfixed64, optional, tag = "14")]
+    pub tally_minutes_from: ::core::option::Option<i64>,
+}
+/// Nanoseconds since 1970, the end is not part of it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimeRange {
+    #[prost(sfixed64, tag = "1")]
+    pub start: i64,
+    #[prost(sfixed64, tag = "2")]
+    pub end: i64,
+}
+/// The answer may end at the time by which so many entries have passed the filters. `Covered.answered` then says so.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Limit {
+    #[prost(uint64, tag = "1")]
+    pub entries: u64,
+    #[prost(bool, tag = "2")]
+    pub newest_first: bool,
+}
+/// Rows may come as stand-ins, with empty lines. Their first column is derived and named `stand-in`. Its values have the content hash of
+/// docs/formats/data-object.md (16 bytes, little-endian), then varints of the line's length and of the metadata's volume.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Projection {
+    #[prost(bool, tag = "1")]
+    pub all_metadata: bool,
+    /// Otherwise, the names of the metadata that is needed.
+    #[prost(string, repeated, tag = "2")]
+    pub metadata: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Entries at these times must come whole.
+    #[prost(message, repeated, tag = "3")]
+    pub whole: ::prost::alloc::vec::Vec<TimeRange>,
 }
 /// The entries of an ingester that the caller gets from others, or has cached.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -172,7 +211,7 @@ pub struct CopiedStream {
     pub needed: ::prost::alloc::vec::Vec<i64>,
 }
 /// Digests of the entries that an ingester took.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Tallies {
     /// The first generation that is tallied.
     #[prost(uint64, tag = "1")]
@@ -185,6 +224,21 @@ pub struct Tallies {
     /// generation (8), part (4), earliest and latest time (8 each).
     #[prost(bytes = "bytes", tag = "3")]
     pub withheld: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "4")]
+    pub minutes: ::prost::alloc::vec::Vec<MinuteTallies>,
+}
+/// The tallies of a stream for consecutive minutes of one hour.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MinuteTallies {
+    /// The 16-byte fingerprint of the labels, little-endian.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub stream: ::prost::bytes::Bytes,
+    /// Of the first minute.
+    #[prost(sfixed64, tag = "2")]
+    pub start: i64,
+    /// The lowest 64 bits of each sum. Later minutes of the hour have no entries.
+    #[prost(fixed64, repeated, tag = "3")]
+    pub sums: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectResponse {
@@ -228,6 +282,9 @@ pub struct Covered {
     pub reaches_back: u64,
     #[prost(message, optional, tag = "5")]
     pub tallies: ::core::option::Option<Tallies>,
+    /// If there is one, the answer is complete only for these times.
+    #[prost(message, optional, tag = "6")]
+    pub answered: ::core::option::Option<TimeRange>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FlushedObject {

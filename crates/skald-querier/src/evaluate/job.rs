@@ -14,7 +14,7 @@ use crate::sources::unit::{Unit, UnitRun};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use skald_block::{BlockEntry, Decoder, FormatError};
-use skald_logql::exec::{Batch, LineNeed};
+use skald_logql::exec::LineNeed;
 use skald_model::Timestamp;
 use skald_runtime::chain;
 use skald_store::ReadError;
@@ -189,7 +189,7 @@ impl<E: Evaluation> Shared<E> {
                 (Unit::Memory { labels, rows, order, keep }, _) => {
                     let _timer = self.work.time(Step::Evaluate);
                     let counted = self.reading.confine(selection(keep), rows.timestamps(), (min, max));
-                    let found = self.with_state(None, |state, _| state.add(&Batch::new(&labels, &rows), &counted, order))?;
+                    let found = self.with_state(None, |state, _| state.add_chunk(&labels, &rows, &counted, order))?;
                     stats.memory_lines += found.rows;
                     stats.memory_bytes += found.line_bytes;
                     stats.post_filter_lines += found.matched;

@@ -5,7 +5,9 @@ use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::request::work::Work;
 use parking_lot::Mutex;
-use skald_logql::exec::{Batch, Bounds, EvalError, Selection, Stats};
+use skald_block::StandIns;
+use skald_logql::exec::{Batch, Bounds, EvalError, Lines, Selection, Stats};
+use skald_model::{Labels, Rows};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -52,6 +54,21 @@ impl<S: Operator> Lent<'_, S> {
             Some(error) => Err(error),
             None => Ok(added?),
         }
+    }
+
+    /// Like [`Lent::add`], for whole rows or stand-ins.
+    pub(super) fn add_chunk(
+        &mut self,
+        labels: &Labels,
+        rows: &Rows,
+        selection: &Selection,
+        order: (u64, u64),
+    ) -> Result<Stats, QueryError> {
+        let batch = Batch::new(labels, rows);
+        let Some(stand_ins) = StandIns::of(rows) else { return self.add(&batch, selection, order) };
+        let ends = stand_ins.line_ends();
+        let lines = Some(Lines { bytes: &[], start: 0, ends: &ends });
+        self.add(&Batch { lines, columns: stand_ins.columns, ..batch }, selection, order)
     }
 
     /// Charges the state's growth to the budget.

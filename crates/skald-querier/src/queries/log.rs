@@ -20,6 +20,11 @@ use std::sync::Arc;
 
 /// Bytes of collected entries that are merged in a step.
 pub(super) const BYTES_PER_STEP: usize = 16;
+/// The entries that ingesters are first asked for, if the plan does not say how many will do.
+const ENTRIES_FIRST: usize = 1024;
+/// Each further scan asks for this many times more, while the query has so many bytes of budget for each.
+const ENTRIES_GROWTH: usize = 16;
+const BUDGET_PER_ENTRY: u64 = 8 << 10;
 
 /// A result, with the warnings and stats of reading it.
 type Collected<S> = (S, Vec<String>, QueryStats);
@@ -100,6 +105,8 @@ impl Querier {
     }
 
     /// Like [`Querier::read_log`], for the rows of one share.
+    ///
+    /// Ingesters stop at the limit, but their entries may turn out to be copies, deleted, or no matches. Another scan then goes on from there.
     pub(crate) async fn read_share<S: Operator>(
         &self,
         caller: &Caller,
@@ -107,11 +114,29 @@ impl Querier {
         share: &Share,
         new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
     ) -> Result<Scanned<S>, QueryError> {
-        let mut scan = self.scan(caller, plan.clone(), plan.range(), plan.direction(), share).await?;
-        if plan.takes_first_entries() {
-            scan.take_first(plan.limit());
+        let entries_max = usize::try_from(caller.work().budget().limit() / BUDGET_PER_ENTRY).unwrap_or(usize::MAX);
+        let mut entries = if plan.limit() == usize::MAX { ENTRIES_FIRST } else { plan.limit().max(1) };
+        let mut share = share.clone();
+        let mut before: Option<Scanned<S>> = None;
+        loop {
+            let limit = plan.stops_at_limit().then_some(entries);
+            let mut scan = self.scan_up_to(caller, plan.clone(), plan.range(), plan.direction(), &share, limit).await?;
+            if plan.takes_first_entries() {
+                scan.take_first(plan.limit());
+            }
+            let rest = scan.unanswered();
+            let mut scanned = scan.read(reading(plan), new_state.clone()).await?;
+            share.read_before = share.read_before.plus(scanned.bytes_read);
+            share.times = share.times.iter().map(|times| times.intersection(rest)).filter(|times| !times.is_empty()).collect();
+            if let Some(before) = before {
+                scanned = before.merge(scanned, caller.work()).await?;
+            }
+            if share.times.is_empty() || scanned.state.is_settled(rest.start, rest.last()) {
+                return Ok(scanned);
+            }
+            before = Some(scanned);
+            entries = entries.saturating_mul(ENTRIES_GROWTH).min(entries_max).max(entries);
         }
-        scan.read(reading(plan), new_state).await
     }
 }
 

@@ -12,6 +12,7 @@ use crate::request::checks::{self, BytesRead};
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::sources::listing::{Batches, StoredWindow, cutoff};
+use crate::sources::memory::Needs;
 use crate::sources::reader::Reader;
 use crate::sources::unit::{Unit, units};
 use crate::sources::wanted::Wanted;
@@ -20,6 +21,7 @@ use skald_deletes::InForce;
 use skald_logql::exec::LineNeed;
 use skald_logql::plan::Direction;
 use skald_model::TimeRange;
+use skald_rpc::Limit;
 use std::sync::Arc;
 
 /// The first slice lies where only this many objects reach.
@@ -58,18 +60,33 @@ impl Querier {
         direction: Direction,
         share: &Share,
     ) -> Result<Scan<'a>, QueryError> {
+        self.scan_up_to(caller, wanted, range, direction, share, None).await
+    }
+
+    /// Like [`Querier::scan`], but it may end where an ingester has found so many `entries`: see [`Scan::unanswered`].
+    pub(crate) async fn scan_up_to<'a>(
+        &self,
+        caller: &'a Caller,
+        wanted: Arc<dyn Wanted>,
+        range: TimeRange,
+        direction: Direction,
+        share: &Share,
+        entries: Option<usize>,
+    ) -> Result<Scan<'a>, QueryError> {
         let (reader, mut in_force) = (self.reader(caller), self.deletes().in_force().await?);
         let (mut batches, _timer) = (Batches::none(range), caller.work().time(Step::Index));
         if !checks::is_hidden(wanted.selector(), caller) {
-            let find = || Batches::find(self.ingester(), &reader, caller, wanted.clone(), range, &share.times);
+            let limit = entries.map(|entries| Limit { entries, newest_first: direction == Direction::Backward });
             in_force.check(caller.tenants(), range)?;
-            batches = find().await?;
+            let needs = Needs { wanted: &wanted, times: &share.times, limit, deletes: &in_force };
+            batches = Batches::find(self.ingester(), &reader, caller, needs, range).await?;
             // The ingesters may have reported a delete that was accepted before this query began.
             if self.deletes().is_outdated(&in_force) {
                 in_force = self.deletes().in_force().await?;
                 in_force.check(caller.tenants(), range)?;
                 drop(batches);
-                batches = find().await?;
+                let needs = Needs { wanted: &wanted, times: &share.times, limit, deletes: &in_force };
+                batches = Batches::find(self.ingester(), &reader, caller, needs, range).await?;
             }
         }
         Ok(Scan {
@@ -110,6 +127,11 @@ impl Scan<'_> {
     /// The times of the next batch or more, or `None` after the last one.
     pub(crate) fn left(&self) -> Option<TimeRange> {
         self.rest.as_ref().map(|(_, rest)| *rest).or_else(|| self.batches.left())
+    }
+
+    /// The times of the query's range that are left to another scan.
+    pub(crate) fn unanswered(&self) -> TimeRange {
+        self.batches.unanswered().intersection(self.range)
     }
 
     /// Leaves out the windows for which `is_known` holds. It is not asked about those that a delete reaches.

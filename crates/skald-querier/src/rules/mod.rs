@@ -5,6 +5,7 @@ mod shared_scan;
 use crate::http::query_log::Ending;
 use crate::request::budget::MemoryReservation;
 use crate::sources::listing::Batches;
+use crate::sources::memory::Needs;
 use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, QueryTags};
 use async_trait::async_trait;
 use axum::http::StatusCode;
@@ -88,9 +89,10 @@ impl skald_rpc::Querier for Querier {
     async fn watermark(&self, tenant: &TenantId, selector: &str, range: TimeRange) -> Result<Option<Timestamp>, QueryFailure> {
         let caller = self.ruler(tenant, TAGS, None);
         let find = async {
-            let wanted = shared_scan::streams_of(&caller, selector).await?;
+            let wanted = shared_scan::times_of(&caller, selector).await?;
+            let needs = Needs { wanted: &wanted, times: &[range], limit: None, deletes: &Default::default() };
             let reader = self.reader(&caller);
-            Batches::find(self.ingester(), &reader, &caller, wanted, range, &[range]).await?.all(&reader).await
+            Batches::find(self.ingester(), &reader, &caller, needs, range).await?.all(&reader).await
         };
         let sources = self.in_turn(&caller, find).await.map_err(unanswered)?;
         if !sources.warnings.is_empty() {

@@ -7,8 +7,8 @@ use crate::queries::sharing::Share;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Bounds, Columns, EvalError, LeafState, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection, Selector,
-    Stats, StreamPolicy,
+    Batch, Bounds, Columns, EvalError, LeafState, LineNeed, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection,
+    Selector, Stats, StreamPolicy,
 };
 use skald_logql::plan::{Direction, LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
@@ -53,7 +53,7 @@ impl Querier {
         let (selector, range, work) = (leaves[0].selector().to_string(), leaves[0].fetch(), caller.work());
         work.record().asked("metric", &selector, (range.start, range.end), None);
         let reading = reading(&leaves);
-        let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone() };
+        let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone(), needs: reading.needs.clone() };
         let scan = self.scan(caller, Arc::new(wanted), range, Direction::Backward, &Share::whole()).await?;
         let (members, warnings, stats) = scan.read(reading, move || Members::of(&leaves)).await?.keep(work);
         work.record().answered(&stats, warnings.len());
@@ -68,6 +68,7 @@ impl Querier {
 struct Scanned {
     streams: Arc<LogPlan>,
     probe: Probe,
+    needs: RequiredColumns,
 }
 
 impl Wanted for Scanned {
@@ -79,13 +80,24 @@ impl Wanted for Scanned {
         self.streams.pipeline()
     }
 
+    fn needs(&self) -> &RequiredColumns {
+        &self.needs
+    }
+
     fn probe(&self) -> &Probe {
         &self.probe
     }
 }
 
+/// Wants only the times of the entries of `selector`.
+pub(super) async fn times_of(caller: &Caller, selector: &str) -> Result<Arc<dyn Wanted>, QueryError> {
+    let streams = streams_of(caller, selector).await?;
+    let needs = RequiredColumns { lines: LineNeed::None, columns: Columns::Names(Default::default()) };
+    Ok(Arc::new(Scanned { probe: streams.probe().clone(), streams, needs }))
+}
+
 /// A plan that selects all streams of `selector`.
-pub(super) async fn streams_of(caller: &Caller, selector: &str) -> Result<Arc<LogPlan>, QueryError> {
+async fn streams_of(caller: &Caller, selector: &str) -> Result<Arc<LogPlan>, QueryError> {
     let selector = selector.to_owned();
     let compile = move || match plan(&skald_logql::parse(&selector)?, &Params::over(Timestamp(0), Timestamp(0)))? {
         Plan::Log(plan) => Ok(Arc::new(plan)),

@@ -83,8 +83,7 @@ impl Fetch {
     /// Reserves memory for pages of one block in both stored and decoded form.
     pub(crate) fn new(work: &Work, block: &BlockEntry, extents: &[&Extent]) -> Result<Self, BudgetError> {
         let mut fetch = Fetch::of_pages(work, extents.iter().map(|extent| **extent).collect())?;
-        let columns = block.columns.iter().filter(|column| extents.contains(&&column.extent));
-        fetch.held.grow(value_bytes(block, columns) + extents.iter().map(|extent| decoded_bytes(extent, block)).sum::<u64>())?;
+        fetch.held.grow(decoded_bytes_of_all(block, extents))?;
         Ok(fetch)
     }
 
@@ -103,6 +102,12 @@ impl Fetch {
         let read = if ranges.is_empty() { Vec::new() } else { catalog.read_checked(&open.object, ranges, are_whole).await? };
         Ok(Pages { reads: placed(&read), _held: held })
     }
+}
+
+/// Rough upper bound on the decoded size of some pages of a block.
+pub(crate) fn decoded_bytes_of_all(block: &BlockEntry, extents: &[&Extent]) -> u64 {
+    let columns = block.columns.iter().filter(|column| extents.contains(&&column.extent));
+    value_bytes(block, columns) + extents.iter().map(|extent| decoded_bytes(extent, block)).sum::<u64>()
 }
 
 /// Rough upper bound on a page's decoded size, including any decompression buffer and per-row numbers.

@@ -1,14 +1,19 @@
 //! Fetches a query's unflushed data from the ingester.
 
+use crate::request::budget::BudgetError;
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
-use crate::sources::tenants::View;
+use crate::sources::tenants::{TENANT_LABEL, View};
+use crate::sources::wanted::Wanted;
 use futures::TryStreamExt;
-use skald_logql::exec::Pipeline;
+use skald_deletes::InForce;
+use skald_logql::exec::{Columns, LineNeed};
 use skald_model::{DiskId, GenerationPart, TimeRange};
-use skald_rpc::{Copies, Coverage, Ingester, Listing, Replication, SelectError, SelectRequest, Selected, SelectedRows};
+use skald_rpc::{
+    Copies, Coverage, Ingester, Limit, Listing, Projection, Pushdown, Replication, SelectError, SelectRequest, Selected, SelectedRows,
+};
 use skald_store::ReportedObjects;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 /// The whole answer of the ingesters. [`super::copies`] applies what it says about copies.
@@ -21,6 +26,8 @@ pub(crate) struct InMemory {
     pub(crate) missing: Vec<String>,
     /// Recently flushed objects, needed if the ingesters do not share our catalogue.
     pub(crate) told: ReportedObjects,
+    /// The times for which all this is complete. Only a limit narrows them.
+    pub(crate) answered: TimeRange,
     pub(crate) rows: Vec<SelectedRows>,
 }
 
@@ -38,9 +45,59 @@ pub(crate) fn steps(rows: &[SelectedRows]) -> usize {
 /// Which data to request for each stream.
 pub(crate) enum Contents<'a> {
     Labels(Listing),
-    Rows,
-    /// At least the rows that can pass the pipeline.
-    RowsFor(&'a Pipeline),
+    /// The times and sizes of all rows.
+    Sizes,
+    /// At least what a scan needs.
+    Rows(Needs<'a>),
+}
+
+/// What a scan needs of the unflushed rows.
+#[derive(Clone, Copy)]
+pub(crate) struct Needs<'a> {
+    pub(crate) wanted: &'a Arc<dyn Wanted>,
+    /// Ascending.
+    pub(crate) times: &'a [TimeRange],
+    pub(crate) limit: Option<Limit>,
+    pub(crate) deletes: &'a InForce,
+}
+
+impl Contents<'_> {
+    fn pushdown(&self, view: &View, range: TimeRange) -> Pushdown {
+        match self {
+            Contents::Labels(_) => Pushdown::default(),
+            Contents::Sizes => {
+                let projection = Projection { metadata: Some(BTreeSet::new()), whole: Vec::new() };
+                Pushdown { projection: Some(projection), ..Pushdown::default() }
+            }
+            Contents::Rows(needs) => Pushdown {
+                filters: needs.filters(view),
+                times: needs.times.to_vec(),
+                limit: needs.limit,
+                projection: needs.projection(view, range),
+            },
+        }
+    }
+}
+
+impl Needs<'_> {
+    fn filters(&self, view: &View) -> String {
+        let text = self.wanted.pipeline().prefilter_text();
+        // Ingesters do not see the labels that a view adds.
+        if view.may_add(TENANT_LABEL) && text.contains(TENANT_LABEL) { self.wanted.pipeline().line_filters_text() } else { text }
+    }
+
+    fn projection(&self, view: &View, range: TimeRange) -> Option<Projection> {
+        let needs = self.wanted.needs();
+        if needs.lines == LineNeed::Bytes {
+            return None;
+        }
+        let metadata = match &needs.columns {
+            Columns::All => None,
+            Columns::Names(names) => Some(names.clone()),
+        };
+        let deletions = self.deletes.of(view.tenant()).iter().filter(|deletion| deletion.reaches(range));
+        Some(Projection { metadata, whole: deletions.filter_map(|deletion| deletion.filtered_range()).collect() })
+    }
 }
 
 /// Asks for the streams of a view.
@@ -53,11 +110,10 @@ pub(crate) async fn select(
 ) -> Result<InMemory, QueryError> {
     let with_objects = reader.catalog.needs_telling();
     // Within one process, sharing rows is cheaper than filtering them.
-    let line_filters =
-        if let (Contents::RowsFor(pipeline), true) = (&contents, with_objects) { pipeline.line_filters_text() } else { String::new() };
+    let pushdown = if with_objects { contents.pushdown(view, range) } else { Pushdown::default() };
     let request = SelectRequest {
         selectors: view.texts(),
-        line_filters,
+        pushdown,
         range,
         listing: if let Contents::Labels(listing) = contents { Some(listing) } else { None },
         with_objects,
@@ -66,10 +122,19 @@ pub(crate) async fn select(
         time_left: reader.work.time_left(),
         replies: reader.work.record().replies(),
     };
+    let failed = |error| failed(error, reader);
     let Selected { covered, missing, rows } = ingester.select(view.tenant(), request).await.map_err(failed)?;
     let rows = rows.try_collect().await.map_err(failed)?;
-    let mut in_memory = InMemory { covered: HashSet::new(), copies: BTreeMap::new(), missing, told: ReportedObjects::NOTHING, rows };
-    for Coverage { disk, generations, objects, reaches_back, copies, tallies: _ } in covered {
+    let mut in_memory = InMemory {
+        covered: HashSet::new(),
+        copies: BTreeMap::new(),
+        missing,
+        told: ReportedObjects::NOTHING,
+        answered: TimeRange::ALL,
+        rows,
+    };
+    for Coverage { disk, generations, objects, reaches_back, answered, copies, tallies: _ } in covered {
+        in_memory.answered = in_memory.answered.intersection(answered);
         in_memory.copies.extend(copies.map(|copies| (disk, copies)));
         in_memory.covered.extend(generations.into_iter().map(|at| (disk, at)));
         let named = objects.into_iter().filter_map(|object| Some((object.name.parse().ok()?, object.size, object.is_stored)));
@@ -79,10 +144,11 @@ pub(crate) async fn select(
     Ok(in_memory)
 }
 
-fn failed(error: SelectError) -> QueryError {
+fn failed(error: SelectError, reader: &Reader) -> QueryError {
     match error {
         SelectError::TimedOut => QueryError::Timeout,
-        SelectError::Unavailable(_) | SelectError::Selector(_) | SelectError::NoRoom => QueryError::Select(error),
+        SelectError::Unavailable(_) | SelectError::Selector(_) => QueryError::Select(error),
+        SelectError::NoRoom => BudgetError::Query { budget: reader.work.budget().limit() }.into(),
     }
 }
 

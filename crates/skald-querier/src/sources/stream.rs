@@ -3,10 +3,14 @@
 //! Its rows in an object stay one [`Piece`] as long as their totals are enough. Their runs are listed if the range, a filter, a delete or a
 //! window cuts the piece, if another source overlaps it, or if it is read.
 
-use skald_block::{BlockEntry, Run, RunRef};
-use skald_model::{GenerationPart, Labels, Rows, Timestamp};
+use skald_block::{BlockEntry, Run, RunRef, StandIns};
+use skald_model::{DiskId, GenerationPart, Labels, Rows, Timestamp};
 use skald_store::OpenObject;
 use std::sync::Arc;
+
+/// The lowest bits of [`RunSource::order`]: of its first number for the disk, and of its second for the row.
+const DISK_BITS: u32 = 24;
+const ROW_BITS: u32 = 40;
 
 /// All rows of one stream that a query may need. Those of an object are either a piece or runs.
 #[derive(Clone)]
@@ -68,19 +72,32 @@ impl Piece {
         let source = GenerationPart { generation: open.footer.info.generation, part: open.footer.info.part };
         open.footer.runs_of(self.stream).scan(0, move |next_row, (at, run)| {
             let &Run { min_time: min, max_time: max, rows, line_bytes, .. } = run;
-            let order = order(source, std::mem::replace(next_row, *next_row + u64::from(rows)));
+            let order = order(open.footer.info.disk, source, std::mem::replace(next_row, *next_row + u64::from(rows)));
             Some(RunSource { min, max, rows, line_bytes, order, location: RunLocation::Block { object: self.object, at }, keep: None })
         })
     }
 }
 
 impl RunSource {
+    /// The number of its first row among those that the stream has in its object or memtable.
+    pub(crate) fn first_row(&self) -> u64 {
+        self.order.1 % (1 << ROW_BITS)
+    }
+
+    pub(crate) fn disk_tag(&self) -> u64 {
+        self.order.0 % (1 << DISK_BITS)
+    }
+
     /// The runs of a stream's chunks in one memtable.
-    pub(crate) fn of_chunks(source: GenerationPart, chunks: Vec<Arc<Rows>>) -> impl Iterator<Item = RunSource> {
+    pub(crate) fn of_chunks(disk: DiskId, source: GenerationPart, chunks: Vec<Arc<Rows>>) -> impl Iterator<Item = RunSource> {
         let mut next_row = 0;
         chunks.into_iter().filter_map(move |chunk| {
-            let ((min, max), order) = (chunk.time_span()?, order(source, next_row));
-            let (rows, line_bytes) = (chunk.len() as u32, chunk.line_bytes().len() as u32);
+            let ((min, max), order) = (chunk.time_span()?, order(disk, source, next_row));
+            let rows = chunk.len() as u32;
+            let line_bytes = match StandIns::of(&chunk) {
+                Some(stand_ins) => stand_ins.line_ends().pop().unwrap_or(0),
+                None => chunk.line_bytes().len() as u32,
+            };
             next_row += u64::from(rows);
             Some(RunSource { min, max, rows, line_bytes, order, location: RunLocation::Memory(chunk), keep: None })
         })
@@ -104,7 +121,12 @@ impl RunLocation {
     }
 }
 
-/// Orders sources by generation, then part, then row.
-fn order(source: GenerationPart, row: u64) -> (u64, u64) {
-    (source.generation.0, u64::from(source.part) << 40 | row)
+/// Orders sources by generation, disk, part and row. Rows of two disks must not be compared by number, for each leaves out other ones.
+fn order(disk: DiskId, source: GenerationPart, row: u64) -> (u64, u64) {
+    (source.generation.0 << DISK_BITS | disk_tag(disk), u64::from(source.part) << ROW_BITS | row)
+}
+
+/// Enough of a disk's random id to tell replicas apart. No entry is lost or repeated if two have the same.
+pub(crate) fn disk_tag(disk: DiskId) -> u64 {
+    disk.0 as u64 % (1 << DISK_BITS)
 }

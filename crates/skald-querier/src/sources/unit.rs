@@ -2,7 +2,7 @@
 
 use crate::sources::fetch::BlockRef;
 use crate::sources::{RunLocation, RunSource, Sources, StreamSources};
-use skald_block::Run;
+use skald_block::{Run, StandIns};
 use skald_logql::exec::{LineNeed, RequiredColumns, Selection};
 use skald_model::{Labels, Rows, Timestamp};
 use std::ops::Range;
@@ -43,9 +43,10 @@ pub(crate) fn have_label(runs: &[UnitRun], name: &str) -> bool {
 }
 
 impl Unit {
-    /// Bytes of all lines of its rows, or of its block.
+    /// Bytes of all lines of its rows, or of its block. Stand-ins count as rows whose lines are not read.
     pub(crate) fn raw_bytes(&self) -> u64 {
         match self {
+            Unit::Memory { rows, .. } if StandIns::of(rows).is_some() => ROW_BYTES * rows.len() as u64,
             Unit::Memory { rows, .. } => rows.line_bytes().len() as u64,
             Unit::Block { block, .. } => u64::from(block.entry().line_bytes),
         }

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use rustc_hash::FxHashSet;
 use skald_block::StreamTable;
 use skald_index::IndexedStream;
-use skald_logql::exec::{Pipeline, Probe, RangeLeaf, Selector};
+use skald_logql::exec::{Pipeline, Probe, RangeLeaf, RequiredColumns, Selector};
 use skald_logql::plan::LogPlan;
 use skald_model::{Labels, TimeRange};
 use skald_store::{DataObject, OpenIndex, Table};
@@ -24,6 +24,11 @@ use std::sync::Arc;
 pub(crate) trait Wanted: Send + Sync + 'static {
     fn selector(&self) -> &Selector;
     fn pipeline(&self) -> &Pipeline;
+
+    /// The parts of each entry that are read.
+    fn needs(&self) -> &RequiredColumns {
+        self.pipeline().needs()
+    }
 
     /// What a block must contain to be read.
     fn probe(&self) -> &Probe {

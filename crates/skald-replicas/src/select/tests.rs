@@ -13,7 +13,7 @@ fn request(selector: &str) -> SelectRequest {
     let selectors = vec![selector.to_owned()];
     SelectRequest {
         selectors,
-        line_filters: String::new(),
+        pushdown: Default::default(),
         range: TimeRange::ALL,
         listing: None,
         with_objects: true,
@@ -180,8 +180,8 @@ fn withhold(cluster: &Cluster, sums: [u128; 3], later: Mood) -> Arc<Mutex<[u64; 
                 Replication::Tally { .. } => {
                     let streams = rows[0].streams.iter().map(|stream| stream.labels.wide_fingerprint());
                     let list = streams.map(|stream| Tally { stream, hour, until: hour.end, sum: stream ^ sum }).collect();
-                    answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Vec::new() });
-                    Replication::Tally { rows_max: 0 }.apply(&mut rows, answer.covered[0].tallies.as_mut());
+                    answer.covered[0].tallies = Some(Tallies { since: Generation(0), list, withheld: Vec::new(), minutes: Vec::new() });
+                    Replication::Tally { rows_max: 0, minutes_from: None }.apply(&mut rows, answer.covered[0].tallies.as_mut());
                 }
                 _ if number == 0 && later == Mood::Silent => {
                     answer.rows = Box::pin(futures::stream::pending());

@@ -1,8 +1,9 @@
 use super::channel::{Channel, Dialer, InvalidAddress, Timer, channel, in_time, timer};
 use super::copies::put_replication;
 use super::errors::CallFailure;
+use super::pushdown::{put_limit, put_projection};
 use super::rows::{Joined, tail_batch};
-use super::values::{InvalidMessage, covered, durability, put_placement, refusal};
+use super::values::{InvalidMessage, covered, durability, put_placement, put_range, refusal};
 use super::{DELETES, HAS_VERSION, LOG_MARK, NEEDS_VERSION, VERSION_BACKFILL, VERSION_COMPRESSED, VERSION_NEEDED, VIEW};
 use crate::frame::Frame;
 use crate::listing::Listing;
@@ -191,13 +192,15 @@ impl Ingester for IngesterClient {
     }
 
     async fn select(&self, tenant: &TenantId, request: SelectRequest) -> Result<Selected, SelectError> {
-        let SelectRequest { selectors, line_filters, range, listing, with_objects, replication, room: _, time_left, replies: _ } = request;
+        let SelectRequest { selectors, pushdown, range, listing, with_objects, replication, room: _, time_left, replies: _ } = request;
         let (tenant, start, end) = (tenant.clone(), range.start.0, range.end.0);
-        let (tally_rows_max, copies) = put_replication(&replication);
         let message = wire::SelectRequest {
             tenant: tenant.to_string(),
             selectors,
-            line_filters,
+            filters: pushdown.filters,
+            times: pushdown.times.into_iter().map(put_range).collect(),
+            limit: pushdown.limit.map(put_limit),
+            projection: pushdown.projection.map(put_projection),
             start,
             end,
             labels_only: listing.is_some(),
@@ -207,8 +210,7 @@ impl Ingester for IngesterClient {
                 Some(Listing::Values(name)) => Some(name),
             },
             with_objects,
-            tally_rows_max,
-            copies,
+            ..put_replication(&replication)
         };
         let mut request = self.request(message);
         time_left.into_iter().for_each(|time_left| request.set_timeout(time_left));

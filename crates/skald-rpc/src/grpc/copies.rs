@@ -1,7 +1,7 @@
 //! Converts tallies and copies to and from messages. Their long lists are records of a fixed size.
 
 use super::values::InvalidMessage;
-use crate::{ChunkId, Copies, Replication, Tallies, Tally, WithheldChunk};
+use crate::{ChunkId, Copies, MinuteTallies, Replication, Tallies, Tally, WithheldChunk};
 use bytes::{Buf, BufMut, Bytes};
 use skald_model::{Generation, GenerationPart, TimeRange, Timestamp};
 use skald_proto::skald::v1 as wire;
@@ -47,7 +47,20 @@ pub(super) fn put_tallies(tallies: &Tallies) -> wire::Tallies {
         out.put_i64_le(min.0);
         out.put_i64_le(max.0);
     });
-    wire::Tallies { since: tallies.since.0, list, withheld }
+    wire::Tallies { since: tallies.since.0, list, withheld, minutes: tallies.minutes.iter().map(put_minutes).collect() }
+}
+
+fn put_minutes(minutes: &MinuteTallies) -> wire::MinuteTallies {
+    wire::MinuteTallies {
+        stream: Bytes::copy_from_slice(&minutes.stream.to_le_bytes()),
+        start: minutes.start.0,
+        sums: minutes.sums.clone(),
+    }
+}
+
+fn minutes(sent: wire::MinuteTallies) -> Result<MinuteTallies, InvalidMessage> {
+    let stream = sent.stream[..].try_into().map_err(|_| InvalidMessage("a tallied stream is cut short".to_owned()))?;
+    Ok(MinuteTallies { stream: u128::from_le_bytes(stream), start: Timestamp(sent.start), sums: sent.sums })
 }
 
 pub(super) fn tallies(sent: wire::Tallies) -> Result<Tallies, InvalidMessage> {
@@ -62,26 +75,36 @@ pub(super) fn tallies(sent: wire::Tallies) -> Result<Tallies, InvalidMessage> {
         generation: GenerationPart { generation: Generation(bytes.get_u64_le()), part: bytes.get_u32_le() },
         times: (Timestamp(bytes.get_i64_le()), Timestamp(bytes.get_i64_le())),
     })?;
-    Ok(Tallies { since: Generation(sent.since), list, withheld })
+    Ok(Tallies { since: Generation(sent.since), list, withheld, minutes: sent.minutes.into_iter().map(minutes).collect::<Result<_, _>>()? })
 }
 
-pub(super) fn put_replication(replication: &Replication) -> (Option<u64>, Option<wire::Copies>) {
+/// A request that has only the fields of `replication`.
+pub(super) fn put_replication(replication: &Replication) -> wire::SelectRequest {
     let stream = |(stream, needed): (&u128, &Vec<TimeRange>)| wire::CopiedStream {
         stream: Bytes::copy_from_slice(&stream.to_le_bytes()),
         needed: needed.iter().flat_map(|range| [range.start.0, range.end.0]).collect(),
     };
     match replication {
-        Replication::Ignore => (None, None),
-        Replication::Tally { rows_max } => (Some(*rows_max), None),
+        Replication::Ignore => Default::default(),
+        Replication::Tally { rows_max, minutes_from } => {
+            wire::SelectRequest { tally_rows_max: Some(*rows_max), tally_minutes_from: minutes_from.map(|at| at.0), ..Default::default() }
+        }
         Replication::Skip { copies, cached } => {
             let (streams, cached) = (copies.streams.iter().map(stream).collect(), put_records(ID_BYTES, cached.iter(), put_id));
-            (None, Some(wire::Copies { since: copies.since.0, streams, needed_from: copies.needed_from.0, cached }))
+            let copies = Some(wire::Copies { since: copies.since.0, streams, needed_from: copies.needed_from.0, cached });
+            wire::SelectRequest { copies, ..Default::default() }
         }
     }
 }
 
-pub(super) fn replication(rows_max: Option<u64>, copies: Option<wire::Copies>) -> Result<Replication, InvalidMessage> {
-    let Some(sent) = copies else { return Ok(rows_max.map_or(Replication::Ignore, |rows_max| Replication::Tally { rows_max })) };
+pub(super) fn replication(
+    rows_max: Option<u64>,
+    minutes_from: Option<Timestamp>,
+    copies: Option<wire::Copies>,
+) -> Result<Replication, InvalidMessage> {
+    let Some(sent) = copies else {
+        return Ok(rows_max.map_or(Replication::Ignore, |rows_max| Replication::Tally { rows_max, minutes_from }));
+    };
     let range = |[start, end]: &[i64; 2]| TimeRange { start: Timestamp(*start), end: Timestamp(*end) };
     let stream = |sent: &wire::CopiedStream| match (sent.stream[..].try_into(), sent.needed.as_chunks()) {
         (Ok(stream), (needed, [])) => Ok((u128::from_le_bytes(stream), needed.iter().map(range).collect())),
@@ -101,7 +124,8 @@ mod tests {
         let tally = Tally { stream: 1, hour: Tally::hour_of(Timestamp(5)), until: Timestamp(9), sum: 2 };
         let (generation, id) = (GenerationPart { generation: Generation(3), part: 4 }, ChunkId { stream: 1, rows: 6 });
         let withheld = vec![WithheldChunk { generation, id, times: (Timestamp(7), Timestamp(8)) }];
-        let whole = Tallies { since: Generation(2), list: vec![tally], withheld };
+        let minutes = vec![MinuteTallies { stream: 1, start: Timestamp(0), sums: vec![2, 0, 3] }];
+        let whole = Tallies { since: Generation(2), list: vec![tally], withheld, minutes };
         let sent = put_tallies(&whole);
         assert_eq!(tallies(sent.clone()).ok(), Some(whole));
         assert!((1..TALLY_BYTES).all(|len| tallies(wire::Tallies { list: sent.list.slice(..len), ..sent.clone() }).is_err()));

@@ -2,10 +2,10 @@ use super::copies::replication;
 use super::errors::{put_push_error, put_read_failure, put_select_error, put_tail_error};
 use super::rows::{select_responses, tail_responses};
 use super::values::{InvalidMessage, placement, put_covered, put_durability, put_refusal};
-use super::{DELETES, HAS_VERSION, LOG_MARK, NEEDS_VERSION, PIECE_BYTES, VERSION, VIEW};
+use super::{DELETES, HAS_VERSION, LOG_MARK, NEEDS_VERSION, PIECE_BYTES, VERSION, VIEW, pushdown, values};
 use crate::frame::{Frame, decompress};
 use crate::listing::Listing;
-use crate::{Ingester, PushBatch, PushError, Replies, SelectRequest, TailRequest, ViewNumbers};
+use crate::{Ingester, PushBatch, PushError, Pushdown, Replies, SelectRequest, TailRequest, ViewNumbers};
 use axum::Router;
 use axum::extract::{Request as HttpRequest, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -105,13 +105,17 @@ impl Service for Adapter {
         let wire::SelectRequest {
             tenant: id,
             selectors,
-            line_filters,
+            filters,
+            times,
+            limit,
+            projection,
             start,
             end,
             labels_only,
             listed_label,
             with_objects,
             tally_rows_max,
+            tally_minutes_from,
             copies,
         } = request.into_inner();
         let tenant = tenant(&id)?;
@@ -119,7 +123,12 @@ impl Service for Adapter {
         // The caller enforces its own memory limit.
         let request = SelectRequest {
             selectors,
-            line_filters,
+            pushdown: Pushdown {
+                filters,
+                times: times.into_iter().map(values::range).collect(),
+                limit: limit.map(pushdown::limit),
+                projection: projection.map(pushdown::projection),
+            },
             range,
             listing: labels_only.then_some(match listed_label {
                 None => Listing::Streams,
@@ -127,7 +136,7 @@ impl Service for Adapter {
                 Some(name) => Listing::Values(name),
             }),
             with_objects,
-            replication: replication(tally_rows_max, copies)?,
+            replication: replication(tally_rows_max, tally_minutes_from.map(Timestamp), copies)?,
             room: u64::MAX,
             time_left,
             replies: Replies::default(),

@@ -5,7 +5,7 @@ use crate::status::{http_status, kind_of_http};
 use crate::{Coverage, Durability, FlushedObject, MissedEntries, Placement, Refusal};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use skald_model::{DiskId, ErrorKind, Generation, GenerationPart, Labels, Timestamp};
+use skald_model::{DiskId, ErrorKind, Generation, GenerationPart, Labels, TimeRange, Timestamp};
 use skald_proto::skald::v1 as wire;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -100,6 +100,14 @@ pub(super) fn part(part: wire::GenerationPart) -> GenerationPart {
     GenerationPart { generation: Generation(part.generation), part: part.part }
 }
 
+pub(super) fn put_range(range: TimeRange) -> wire::TimeRange {
+    wire::TimeRange { start: range.start.0, end: range.end.0 }
+}
+
+pub(super) fn range(range: wire::TimeRange) -> TimeRange {
+    TimeRange { start: Timestamp(range.start), end: Timestamp(range.end) }
+}
+
 pub(super) fn put_covered(covered: &Coverage) -> wire::Covered {
     let object = |object: &FlushedObject| wire::FlushedObject { name: object.name.clone(), size: object.size, is_stored: object.is_stored };
     wire::Covered {
@@ -107,6 +115,7 @@ pub(super) fn put_covered(covered: &Coverage) -> wire::Covered {
         generations: covered.generations.iter().copied().map(put_part).collect(),
         objects: covered.objects.iter().map(object).collect(),
         reaches_back: covered.reaches_back.as_nanos().try_into().unwrap_or(u64::MAX),
+        answered: (covered.answered != TimeRange::ALL).then(|| put_range(covered.answered)),
         tallies: covered.tallies.as_ref().map(put_tallies),
     }
 }
@@ -121,6 +130,7 @@ pub(super) fn covered(covered: wire::Covered) -> Result<Coverage, InvalidMessage
             u64::MAX => Duration::MAX,
             nanos => Duration::from_nanos(nanos),
         },
+        answered: covered.answered.map_or(TimeRange::ALL, range),
         tallies: covered.tallies.map(tallies).transpose()?,
         copies: None,
     })

@@ -19,8 +19,8 @@ use skald_model::{
     DiskId, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, TenantId, TimeRange, Timestamp, chain,
 };
 use skald_rpc::{
-    ChunkId, Copies, Ingester, Listing, PushBatch, PushError, ReadFailure, Replication, Replies, SelectError, SelectRequest, SelectedRows,
-    TailBatch, TailError, TailRequest, ingester_routes,
+    ChunkId, Copies, Ingester, Limit, Listing, Projection, PushBatch, PushError, Pushdown, ReadFailure, Replication, Replies, SelectError,
+    SelectRequest, SelectedRows, TailBatch, TailError, TailRequest, ingester_routes,
 };
 use skald_runtime::SystemClock;
 use skald_testkit::{labels, property, rows};
@@ -40,7 +40,7 @@ pub fn request(selector: &str) -> SelectRequest {
     let range = TimeRange::new(Timestamp(-5), Timestamp(i64::MAX));
     SelectRequest {
         selectors: vec![selector.to_owned()],
-        line_filters: String::new(),
+        pushdown: Default::default(),
         range,
         listing: None,
         with_objects: true,
@@ -154,7 +154,7 @@ async fn questions_keep_all_their_fields() {
                 streams: [(u128::MAX - 1, vec![TimeRange::ALL])].into_iter().collect(),
             };
             for (listing, with_objects, replication) in [
-                (None, true, Replication::Tally { rows_max: 0 }),
+                (None, true, Replication::Tally { rows_max: 0, minutes_from: Some(skald_model::Timestamp(4)) }),
                 (Some(Listing::Streams), false, Replication::Ignore),
                 (Some(Listing::Names), false, Replication::Ignore),
                 (Some(Listing::Values("pod".to_owned())), false, Replication::Ignore),
@@ -165,7 +165,16 @@ async fn questions_keep_all_their_fields() {
                 ),
             ] {
                 *ingester.select.answer.lock() = Some(Ok(Answer::default()));
-                let asked = SelectRequest { listing, with_objects, replication, ..request(r#"{app="é\n"}"#) };
+                let pushdown = Pushdown {
+                    filters: "|= `a`".to_owned(),
+                    times: vec![TimeRange::ALL],
+                    limit: Some(Limit { entries: 7, newest_first: with_objects }),
+                    projection: Some(Projection {
+                        metadata: with_objects.then(|| ["level".to_owned()].into()),
+                        whole: vec![TimeRange::ALL],
+                    }),
+                };
+                let asked = SelectRequest { pushdown, listing, with_objects, replication, ..request(r#"{app="é\n"}"#) };
                 let selected = any.select(&tenant(), asked.clone()).await.expect("it answers");
                 assert!(selected.rows.collect::<Vec<_>>().await.is_empty());
                 let (of, came) = ingester.select.asked.lock().take().expect("it was asked");

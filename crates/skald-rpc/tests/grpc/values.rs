@@ -5,7 +5,9 @@ use bytes::Bytes;
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
-use skald_model::{DiskId, ErrorKind, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, Timestamp};
+use skald_model::{
+    DiskId, ErrorKind, Generation, GenerationPart, Labels, Rows, RowsBuilder, StreamChunks, StreamRows, TimeRange, Timestamp,
+};
 use skald_rpc::{
     ChunkId, Coverage, Durability, FlushedObject, MissedEntries, Placement, PushBatch, Refusal, SelectedRows, TailBatch, TailMark, Tallies,
     Tally, WithheldChunk,
@@ -82,6 +84,7 @@ fn covered() -> impl Strategy<Value = Coverage> {
         since: Generation(since),
         list,
         withheld,
+        minutes: Vec::new(),
     });
     (any::<u128>(), vec(part(), 0..4), vec(object, 0..4), reaches_back, proptest::option::of(tallies)).prop_map(
         |(disk, generations, objects, reaches_back, tallies)| Coverage {
@@ -89,6 +92,7 @@ fn covered() -> impl Strategy<Value = Coverage> {
             generations,
             objects,
             reaches_back,
+            answered: if disk % 2 == 0 { TimeRange::ALL } else { TimeRange { start: Timestamp(disk as i64), ..TimeRange::ALL } },
             tallies,
             copies: None,
         },

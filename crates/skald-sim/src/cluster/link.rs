@@ -232,9 +232,9 @@ impl Ingester for Link {
         let work = move |ingester: Arc<dyn Ingester>, release| -> BoxFuture<'static, _> {
             let (tenant, mut request) = (tenant.clone(), request.clone());
             if release == Release::Previous {
-                request.line_filters.clear();
+                request.pushdown = Default::default();
                 request.replication = Replication::Ignore;
-            } else if let Replication::Tally { rows_max } = &mut request.replication {
+            } else if let Replication::Tally { rows_max, .. } = &mut request.replication {
                 // Scaled down to the few entries of a simulation, so that some answers take a second call.
                 *rows_max /= 512;
             }

@@ -6,7 +6,6 @@ pub(super) mod implied_filter;
 pub(super) mod ip;
 pub(super) mod label_filter;
 pub(super) mod line_filter;
-pub(super) mod line_filters;
 pub(super) mod pattern_filter;
 pub(super) mod probe;
 pub(super) mod selector;

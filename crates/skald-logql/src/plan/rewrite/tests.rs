@@ -248,6 +248,28 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
     )
 }
 
+proptest! {
+    #![proptest_config(skald_testkit::property(300))]
+
+    #[test]
+    fn answers_are_the_same_without_the_rows_that_the_prefilter_rejects(case in case()) {
+        let texts = match plan(&crate::parse(&case.query).expect("valid"), &case.params) {
+            Ok(Plan::Log(plan)) => vec![plan.pipeline().prefilter_text()],
+            Ok(Plan::Metric(plan)) => plan.leaves().iter().map(|leaf| leaf.pipeline().prefilter_text()).collect(),
+            _ => Vec::new(),
+        };
+        let filters: Vec<_> = texts.iter().map(|text| crate::plan::Prefilter::parse(text)).collect();
+        let mut filtered = case.clone();
+        for (labels, rows) in &mut filtered.streams {
+            let batch = Batch::new(labels, rows);
+            let passes = |row: &u32| filters.iter().any(|filter| !filter.select(&batch, Selection::Rows(vec![*row])).is_empty(1));
+            let passed: Vec<u32> = (0..rows.len() as u32).filter(passes).collect();
+            *rows = rows.gather(&passed);
+        }
+        prop_assert_eq!(answer(&filtered, Rewrites::ALL).ok(), answer(&case, Rewrites::ALL).ok(), "{:?}", texts);
+    }
+}
+
 /// The same rows with their times multiplied.
 fn scaled(rows: &Rows, by: i64) -> Rows {
     let timestamps = rows.timestamps().iter().map(|at| at * by).collect();

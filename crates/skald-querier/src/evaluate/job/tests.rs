@@ -7,7 +7,7 @@ use crate::request::work::tests::work;
 use crate::sources::unit::units;
 use crate::testing::{World, tenant};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{EvalError, LeafState, Probe, Reduction, RequiredColumns, Selection, Stats};
+use skald_logql::exec::{Batch, EvalError, LeafState, Probe, Reduction, RequiredColumns, Selection, Stats};
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites};
 use skald_model::{RowsBuilder, TimeRange};
 use std::time::Duration;

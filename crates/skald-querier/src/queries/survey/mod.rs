@@ -196,7 +196,7 @@ impl<S: Survey> Surveyor<S> {
     /// Surveys one tenant from a single snapshot of memory and store. If an index fails, returns its name.
     async fn ask(&mut self, ingester: &dyn Ingester, view: &Arc<View>, avoid: &HashSet<String>) -> Result<Option<String>, QueryError> {
         let in_memory = match self.counts {
-            true => memory::select(ingester, &self.reader, view, self.range, memory::Contents::Rows).await?,
+            true => memory::select(ingester, &self.reader, view, self.range, memory::Contents::Sizes).await?,
             false => self.deleted.streams_in_memory(ingester, &self.reader, view, self.listing.clone()).await?,
         };
         let _store = self.reader.work.reads_store();
@@ -277,7 +277,7 @@ impl<S: Survey> Surveyor<S> {
                 for run in &stream.runs {
                     if let RunLocation::Memory(rows) = &run.location {
                         counted.memory_lines += run.keep.as_ref().map_or(rows.len(), Vec::len) as u64;
-                        counted.memory_bytes += rows.line_bytes().len() as u64;
+                        counted.memory_bytes += u64::from(run.line_bytes);
                         let keep = left.rows(rows, run.keep.as_deref());
                         if keep.as_ref().is_none_or(|keep| !keep.is_empty()) {
                             survey.add(&of, &Found::Rows(rows, keep.as_deref()))?;

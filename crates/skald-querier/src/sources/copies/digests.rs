@@ -1,9 +1,10 @@
 //! When several ingesters have flushed the same rows, keeps one replica and skips the others without reading them.
 //!
 //! An object has a row digest per stream and hour. If two ingesters' digests have the same sum, they have the same rows. This covers the objects
-//! that the ingesters' own tallies do not. Any objects of an ingester may be missing from a sum, such as those that the filters rule out:
-//! equal sums still mean equal rows. What is left is compared row by row ([`super::overlap`]).
+//! that the ingesters' own tallies and [`super::minutes`] do not. Any objects of an ingester may be missing from a sum, such as those that
+//! the filters rule out: equal sums still mean equal rows. What is left is compared row by row ([`super::overlap`]).
 
+use super::minutes::{self, Masked};
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
 use crate::sources::reader::Reader;
@@ -31,8 +32,21 @@ enum Digests {
     Known(Arc<WindowDigests>),
 }
 
-/// Drops runs whose rows another ingester has in full.
-pub(crate) async fn drop_replicas(reader: &Reader, sources: Sources) -> Result<Sources, QueryError> {
+/// Drops or masks the rows that, by their digests, another ingester has too.
+pub(crate) async fn drop_replicas(reader: &Reader, mut sources: Sources) -> Result<Sources, QueryError> {
+    let mut masked = Masked::default();
+    if minutes::may_have_copies(&sources) {
+        let work = reader.work.clone();
+        (masked, sources) = reader.work.on_pool(move || Ok((minutes::mask_copies(&mut sources, &work)?, sources))).await?;
+    }
+    if sources.objects.iter().all(|open| open.footer.minutes.is_some()) {
+        return Ok(sources);
+    }
+    drop_hours(reader, sources, masked).await
+}
+
+/// Drops runs whose hours another ingester has in full. The `masked` objects of a stream take no part, for their digests no longer hold.
+async fn drop_hours(reader: &Reader, sources: Sources, masked: Masked) -> Result<Sources, QueryError> {
     let disks: Vec<DiskId> = sources.objects.iter().map(|open| open.footer.info.disk).collect();
     if disks.windows(2).all(|pair| pair[0] == pair[1]) {
         return Ok(sources);
@@ -48,13 +62,14 @@ pub(crate) async fn drop_replicas(reader: &Reader, sources: Sources) -> Result<S
     let find = move || {
         let _held = held;
         let (mut sums, mut dropped) = (Sums::default(), vec![0; disks.len()]);
-        for stream in &mut sources.streams {
-            stream.list_runs(&sources.objects, |piece| !matches!(digests[piece.object], Digests::Alone));
-            if !sum_up(&stream.runs, &sources.objects, &disks, &digests, &mut sums) {
+        for (number, stream) in sources.streams.iter_mut().enumerate() {
+            let digests_of = |object: usize| if masked.contains(&(number, object)) { &Digests::Alone } else { &digests[object] };
+            stream.list_runs(&sources.objects, |piece| !matches!(digests_of(piece.object), Digests::Alone));
+            if !sum_up(&stream.runs, &sources.objects, &disks, digests_of, &mut sums) {
                 continue;
             }
             let is_copy = |run: &RunSource| {
-                let known = run.location.object().filter(|object| matches!(digests[*object], Digests::Known(_)));
+                let known = run.location.object().filter(|object| matches!(digests_of(*object), Digests::Known(_)));
                 known.is_some_and(|object| (hour(run.min)..=hour(run.max)).all(|hour| is_repeated(&sums, hour, disks[object])))
             };
             drop_runs(&mut stream.runs, &mut dropped, is_copy);
@@ -124,11 +139,17 @@ async fn read(
 type Sums = FxHashMap<i64, Vec<(DiskId, RowDigest)>>;
 
 /// Sets `sums` for a stream whose runs are grouped by object. Returns false if the digests of an object are unknown.
-fn sum_up(runs: &[RunSource], objects: &[Arc<OpenObject>], disks: &[DiskId], digests: &[Digests], sums: &mut Sums) -> bool {
+fn sum_up<'a>(
+    runs: &[RunSource],
+    objects: &[Arc<OpenObject>],
+    disks: &[DiskId],
+    digests_of: impl Fn(usize) -> &'a Digests,
+    sums: &mut Sums,
+) -> bool {
     sums.clear();
     for runs in runs.chunk_by(|one, two| one.location.object() == two.location.object()) {
         let RunLocation::Block { object, at } = &runs[0].location else { continue };
-        let known = match &digests[*object] {
+        let known = match digests_of(*object) {
             Digests::Alone => continue,
             Digests::Unknown => return false,
             Digests::Known(known) => known,

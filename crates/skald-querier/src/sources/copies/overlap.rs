@@ -5,6 +5,7 @@
 
 mod cache;
 mod compare;
+mod read;
 
 pub(crate) use cache::OverlapCache;
 
@@ -15,7 +16,7 @@ use crate::sources::{RunLocation, RunSource, Sources, StreamSources};
 use cache::{Kept, WindowId};
 use compare::{Batch, Compared, ROW_BYTES};
 use futures::stream::{self, StreamExt};
-use skald_model::Timestamp;
+use skald_model::{TimeRange, Timestamp};
 use skald_store::OpenObject;
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -36,6 +37,8 @@ struct Member {
     location: RunLocation,
     rows: u32,
     times: RangeInclusive<i64>,
+    /// The rows that the digests have left; `None` means all.
+    keep: Option<Arc<[u32]>>,
 }
 
 /// Runs of one stream that may share entries. Of equal entries, that of the first member counts.
@@ -78,7 +81,7 @@ struct Overlaps {
 impl Overlaps {
     /// Marks the duplicates that are in the `cache`, and lists the other windows.
     fn find(&mut self, cache: &OverlapCache) -> Result<(), QueryError> {
-        let Overlaps { sources: Sources { objects, streams, .. }, windows, unreadable, batch_rows, held } = self;
+        let Overlaps { sources: Sources { objects, streams, slice, .. }, windows, unreadable, batch_rows, held } = self;
         windows.clear();
         held.resize(0)?;
         let mut spans = Vec::new();
@@ -89,7 +92,7 @@ impl Overlaps {
                 continue;
             }
             runs.sort_by_key(|run| (run.min, run.max, run.order));
-            for window in windows_of(number, runs, *batch_rows, unreadable) {
+            for window in windows_of(number, runs, *slice, *batch_rows, unreadable) {
                 if let Some(kept) = WindowId::of(&window, objects).and_then(|id| cache.get(id)) {
                     mark(runs, &window, &kept);
                 } else {
@@ -180,14 +183,18 @@ fn batches(windows: &[Window], batch_rows: u64) -> Vec<Range<usize>> {
     batches
 }
 
-/// The windows of a stream whose runs are sorted by their first time, without the `unreadable` ones.
-fn windows_of(stream: usize, runs: &[RunSource], window_rows: u64, unreadable: &Unreadable) -> Vec<Window> {
+/// The windows of a stream whose runs are sorted by their first time, without the `unreadable` ones. Rows outside the `slice` do not
+/// count anyway.
+fn windows_of(stream: usize, runs: &[RunSource], slice: Option<TimeRange>, window_rows: u64, unreadable: &Unreadable) -> Vec<Window> {
     let of_cluster = move |cluster: Range<usize>| {
         let shared = shared_times(&runs[cluster.clone()]);
         windows(&runs[cluster.clone()], window_rows).into_iter().map(move |(from, to)| {
+            let from = slice.map_or(from, |slice| slice.start.max(from));
+            let to = slice.map_or(to, |slice| slice.last().min(to));
             let member = |(run, shared): (usize, &Option<(Timestamp, Timestamp)>)| {
                 let times = shared.map(|(min, max)| min.max(from).0..=max.min(to).0).filter(|times| !times.is_empty())?;
-                Some(Member { run: (stream, run), location: runs[run].location.clone(), rows: runs[run].rows, times })
+                let keep = runs[run].keep.as_deref().map(Arc::from);
+                Some(Member { run: (stream, run), location: runs[run].location.clone(), rows: runs[run].rows, times, keep })
             };
             let readable = cluster.clone().zip(&shared).filter(|(run, _)| !unreadable.contains_key(&(stream, *run)));
             let mut window: Window = readable.filter_map(member).collect();

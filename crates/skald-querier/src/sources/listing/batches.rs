@@ -35,6 +35,8 @@ pub(crate) struct Batches {
     range: TimeRange,
     /// The times that this querier reads, ascending. At the ends of the query's range they go on for ever.
     parts: Vec<TimeRange>,
+    /// See [`InMemory::answered`](crate::sources::memory::InMemory::answered). No window lies outside.
+    answered: TimeRange,
     direction: Direction,
     /// In query direction.
     left: VecDeque<Window>,
@@ -60,6 +62,7 @@ impl Batches {
             tenants: Vec::new(),
             range,
             parts: Vec::new(),
+            answered: TimeRange::ALL,
             direction: Direction::Forward,
             left: VecDeque::new(),
             memory: None,
@@ -79,6 +82,14 @@ impl Batches {
 
     pub(crate) fn range(&self) -> TimeRange {
         self.range
+    }
+
+    /// The times beyond the limit that the ingesters were given. Empty if they did not reach it.
+    pub(crate) fn unanswered(&self) -> TimeRange {
+        match self.direction {
+            Direction::Forward => TimeRange { start: self.answered.end, ..TimeRange::ALL },
+            Direction::Backward => TimeRange { end: self.answered.start, ..TimeRange::ALL },
+        }
     }
 
     /// The times that are left.

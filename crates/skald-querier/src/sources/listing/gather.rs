@@ -12,7 +12,7 @@ use crate::sources::{Piece, RunLocation, RunSource, Sources, StreamSources};
 use futures::TryStreamExt;
 use rustc_hash::FxHashMap;
 use skald_block::StreamTotals;
-use skald_model::{GenerationPart, Labels, Rows, TimeRange};
+use skald_model::{DiskId, GenerationPart, Labels, Rows, TimeRange};
 use skald_rpc::SelectedRows;
 use skald_store::Table;
 use std::collections::HashSet;
@@ -43,10 +43,10 @@ pub(super) struct SourceList {
 pub(crate) async fn of_memory(reader: &Reader, rows: Vec<SelectedRows>, range: TimeRange) -> Result<Sources, QueryError> {
     let (mut list, steps) = (SourceList::new(reader.work.budget()), memory::steps(&rows));
     let add = move || {
-        for SelectedRows { generation, streams, .. } in rows {
+        for SelectedRows { disk, generation, streams } in rows {
             for stream in streams {
                 let number = list.stream((stream.labels.wide_fingerprint(), 0), || stream.labels);
-                list.add_chunks(number, generation, stream.chunks, range)?;
+                list.add_chunks(number, disk, generation, stream.chunks, range)?;
             }
         }
         Ok(list.finish())
@@ -75,11 +75,11 @@ impl SourceList {
     pub(super) fn add_memory(&mut self, tenant: &TenantSearch, rows: Vec<SelectedRows>, range: TimeRange) -> Result<(), QueryError> {
         for mut rows in rows {
             tenant.in_memory.strip_copies(&mut rows);
-            // The ingester applies only the selector to labels, not the query's label filters.
+            // An ingester need not apply the query's label filters.
             for stream in rows.streams.into_iter().filter(|stream| tenant.matcher.can_match(&stream.labels)) {
                 let labels = || tenant.matcher.view.labels(&stream.labels).into_owned();
                 let number = self.stream((stream.labels.wide_fingerprint(), tenant.number), labels);
-                self.add_chunks(number, rows.generation, stream.chunks, range)?;
+                self.add_chunks(number, rows.disk, rows.generation, stream.chunks, range)?;
             }
         }
         Ok(())
@@ -131,11 +131,18 @@ impl SourceList {
     }
 
     /// Shared chunks are charged to the memtable. A chunk with no other owner is charged to this query.
-    fn add_chunks(&mut self, stream: usize, at: GenerationPart, chunks: Vec<Arc<Rows>>, range: TimeRange) -> Result<(), QueryError> {
+    fn add_chunks(
+        &mut self,
+        stream: usize,
+        disk: DiskId,
+        at: GenerationPart,
+        chunks: Vec<Arc<Rows>>,
+        range: TimeRange,
+    ) -> Result<(), QueryError> {
         let own = chunks.iter().filter(|chunk| Arc::strong_count(chunk) == 1).map(|chunk| chunk.heap_bytes() as u64);
         self.held.grow(own.sum::<u64>() + chunks.len() as u64 * RUN_BYTES)?;
         self.sources.steps += chunks.len();
-        self.sources.streams[stream].runs.extend(RunSource::of_chunks(at, chunks).filter(|run| range.overlaps(run.min, run.max)));
+        self.sources.streams[stream].runs.extend(RunSource::of_chunks(disk, at, chunks).filter(|run| range.overlaps(run.min, run.max)));
         Ok(())
     }
 

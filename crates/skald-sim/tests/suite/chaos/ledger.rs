@@ -129,6 +129,7 @@ impl Ledger {
             match self.cluster.random.below(8) {
                 0 => drop(self.count(&reader, front, "").await),
                 1 | 2 => drop(self.count(&reader, front, &self.cluster.random.below(10).to_string()).await),
+                3 => self.ask_last(&reader, front).await,
                 _ => drop(self.ask(&reader, front).await),
             }
             self.cluster.sleep(Duration::from_millis(500 + self.cluster.random.below(6000))).await;
@@ -188,6 +189,30 @@ impl Ledger {
             state.marked += 1
         }
         is_whole.then_some(found.len())
+    }
+
+    /// The last entries have no acknowledged one between them or behind them, or the answer says that they may.
+    async fn ask_last(&self, who: &str, front: &Machine) {
+        let before = self.state.lock().acknowledged.len();
+        let limit = 1 + before % 9;
+        let step = Some(Duration::from_secs(1 << 30));
+        let request = QueryRequest {
+            text: SELECTOR.to_owned(),
+            start: Timestamp(0),
+            end: END,
+            step,
+            interval: Duration::ZERO,
+            limit: limit as u64,
+            forward: false,
+        };
+        let Some(Ok(answer)) = front.ask(request).await else { return };
+        let found = BTreeSet::from_iter(lines(&answer));
+        self.note(&format!("{who}: the last {} entries by {}, {:?}", found.len(), front.name, answer.warnings));
+        assert_eq!(found.len(), lines(&answer).len(), "{}: one of the last entries comes twice", self.name);
+        let oldest = found.first().filter(|_| found.len() == limit).map_or(0, |(at, _)| *at);
+        let state = self.state.lock();
+        let lost = state.acknowledged[..before].iter().find(|(entry, _)| entry.0 > oldest && !found.contains(entry));
+        assert!(lost.is_none() || !answer.warnings.is_empty(), "{}: the last entries lack {lost:?}, and nothing says so", self.name);
     }
 
     /// How many entries an answer has, and its warnings.

@@ -4,7 +4,7 @@ use super::buckets::Buckets;
 use super::totals::Amount;
 use crate::queries::survey::Found;
 use crate::queries::survey::summary::Summary;
-use skald_block::DERIVED_VALUE_BYTES;
+use skald_block::{StandIns, metadata_volumes};
 use skald_model::{Rows, Timestamp};
 
 /// Which bytes of an entry are counted.
@@ -27,15 +27,15 @@ impl Found<'_> {
 
 /// Bytes of each row.
 fn sizes(rows: &Rows, weighing: Weighing) -> Vec<u64> {
-    let mut sizes: Vec<u64> = (0..rows.len()).map(|row| rows.line(row).len() as u64).collect();
-    if weighing == Weighing::LinesAndMetadata {
-        for column in rows.columns() {
-            for (row, value) in column.present(0..rows.len()) {
-                sizes[row] += if column.is_derived() { DERIVED_VALUE_BYTES } else { (column.name().len() + value.len()) as u64 };
-            }
+    let line_bytes = |row: usize| rows.line(row).len() as u64;
+    match (StandIns::of(rows), weighing) {
+        (Some(stand_ins), Weighing::Lines) => stand_ins.omitted().map(|row| row.line_bytes).collect(),
+        (Some(stand_ins), Weighing::LinesAndMetadata) => stand_ins.omitted().map(|row| row.line_bytes + row.metadata_volume).collect(),
+        (None, Weighing::Lines) => (0..rows.len()).map(line_bytes).collect(),
+        (None, Weighing::LinesAndMetadata) => {
+            metadata_volumes(rows).iter().enumerate().map(|(row, bytes)| line_bytes(row) + bytes).collect()
         }
     }
-    sizes
 }
 
 fn of_rows(rows: &Rows, keep: Option<&[u32]>, buckets: &Buckets, weighing: Weighing, add: &mut impl FnMut(u32, Amount)) {

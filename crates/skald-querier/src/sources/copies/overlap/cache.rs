@@ -35,6 +35,9 @@ impl WindowId {
             let (run, times) = (u64::from(at.block) << 32 | u64::from(at.run), &member.times);
             let numbers = [objects[*object].object.id(), run, *times.start() as u64, *times.end() as u64];
             bytes.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
+            let keep = member.keep.as_deref().unwrap_or_default();
+            bytes.extend_from_slice(&keep.len().to_le_bytes());
+            bytes.extend(keep.iter().flat_map(|row| row.to_le_bytes()));
         }
         Some(WindowId(xxh3_128(&bytes)))
     }

@@ -1,29 +1,21 @@
 //! Compares overlapping rows: by timestamp first, and those with equal timestamps by a 128-bit hash of line and pushed metadata.
 
 use super::cache::Kept;
+use super::read::{BlockRows, Extract, ROWS_PER_STEP, read_blocks};
 use super::{Member, RunNumber, Window};
 use crate::request::error::QueryError;
 use crate::sources::RunLocation;
-use crate::sources::fetch::{BlockColumns, BlockRef, Fetch, FramesOf, extents_needed};
+use crate::sources::fetch::BlockRef;
 use crate::sources::reader::Reader;
-use crate::sources::tables::missing;
-use futures::stream::{self, StreamExt};
-use skald_block::Decoder;
+use skald_block::{content_hashes, row_hashes};
 use skald_logql::exec::{Columns, LineNeed, RequiredColumns};
-use skald_model::Column;
-use skald_store::{OpenObject, ReadError};
+use skald_store::OpenObject;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128, xxh3_128_with_seed};
 
 /// Memory for each row of a batch: its candidate, room for sorting, and its timestamp or hash.
 pub(super) const ROW_BYTES: u64 = 48;
-/// Timestamps that are decoded or sorted in a step.
-const ROWS_PER_STEP: usize = 16;
-/// A batch reads up to this many blocks at once, if the query has this budget for each.
-const READS_AT_ONCE: u64 = 4;
-const READ_BUDGET: u64 = 16 << 20;
 
 /// Windows that are compared together, so that each of their blocks is decoded once.
 pub(super) struct Batch {
@@ -55,9 +47,6 @@ struct Ties {
     rows: Vec<Range<usize>>,
 }
 
-/// Makes a value for each of these rows of a block.
-type Extract<T> = fn(&BlockColumns, Range<usize>) -> Vec<T>;
-
 impl Batch {
     pub(super) fn of(windows: &[Window]) -> Arc<Self> {
         let ranges = windows.iter().scan(0, |end, window| Some(std::mem::replace(end, *end + window.len())..*end));
@@ -76,7 +65,8 @@ impl Batch {
         let batch = self.clone();
         let ties = reader.work.steps(rows / ROWS_PER_STEP, move || Ok(batch.ties(&times))).await?;
         let needs = RequiredColumns { lines: LineNeed::Bytes, columns: Columns::All };
-        match self.read(reader, objects, &ties.rows, needs, |block, rows| hashes(block.lines(rows.clone()), &block.columns, rows)).await? {
+        let hash: Extract<u128> = |block, rows| content_hashes(block.lines(rows.clone()), &block.columns, rows);
+        match self.read(reader, objects, &ties.rows, needs, hash).await? {
             Ok(hashes) => reader.work.steps(ties.rows.iter().map(Range::len).sum(), move || Ok(self.kept(ties, hashes))).await,
             Err(runs) => Ok(Compared::Unreadable(runs)),
         }
@@ -91,23 +81,22 @@ impl Batch {
         needs: RequiredColumns,
         extract: Extract<T>,
     ) -> Result<Result<Vec<Vec<T>>, Unreadable>, QueryError> {
-        let mut blocks = BTreeMap::<(usize, u32), (Vec<usize>, Vec<Range<usize>>)>::new();
+        let mut blocks = BTreeMap::<(usize, u32), BlockRows>::new();
         for (number, (member, rows)) in self.members.iter().zip(rows).enumerate().filter(|(_, (_, rows))| !rows.is_empty()) {
             if let RunLocation::Block { object, at } = &member.location {
                 let first = objects[*object].footer.run(*at).first_row as usize;
-                blocks.entry((*object, at.block)).or_default().extend([(number, first + rows.start..first + rows.end)]);
+                let block = BlockRef { open: objects[*object].clone(), number: at.block };
+                let wanted = blocks.entry((*object, at.block)).or_insert(BlockRows { block, members: Vec::new(), rows: Vec::new() });
+                wanted.members.push(number);
+                wanted.rows.push(first + rows.start..first + rows.end);
             }
         }
-        let at_once = (reader.work.budget().limit() / READ_BUDGET).clamp(1, READS_AT_ONCE) as usize;
-        let reads = stream::iter(blocks).map(|((object, number), (members, rows))| {
-            let read = read_block(reader, BlockRef { open: objects[object].clone(), number }, rows, needs.clone(), extract);
-            async move { (members, read.await) }
-        });
-        let (mut reads, mut values, mut unreadable) = (reads.buffer_unordered(at_once), vec![Vec::new(); rows.len()], Vec::new());
-        while let Some((members, read)) = reads.next().await {
-            match read? {
+        let mut values = vec![Vec::new(); rows.len()];
+        let mut unreadable = Vec::new();
+        for (members, read) in read_blocks(reader, blocks.into_values().collect(), needs, extract).await? {
+            match read {
                 Ok(read) => members.into_iter().zip(read).for_each(|(member, read)| values[member] = read),
-                Err(error) => unreadable.extend(members.into_iter().map(|member| (self.members[member].run, missing(&error)))),
+                Err(warning) => unreadable.extend(members.into_iter().map(|member| (self.members[member].run, warning.clone()))),
             }
         }
         Ok(if unreadable.is_empty() { Ok(values) } else { Err(unreadable) })
@@ -120,7 +109,8 @@ impl Batch {
             for number in window.clone() {
                 let member = &self.members[number];
                 let times = if let RunLocation::Memory(rows) = &member.location { rows.timestamps() } else { &stored[number] };
-                let shared = times.iter().zip(0..).filter(|(at, _)| member.times.contains(at));
+                let is_kept = |row: &u32| member.keep.as_ref().is_none_or(|keep| keep.binary_search(row).is_ok());
+                let shared = times.iter().zip(0..).filter(|(at, row)| member.times.contains(at) && is_kept(row));
                 all.extend(shared.map(|(at, row)| Candidate { at: *at, member: number as u32, row }));
             }
             // Stable: it keeps the precedence, and merges the sorted members.
@@ -140,7 +130,7 @@ impl Batch {
     fn kept(&self, Ties { mut candidates, rows }: Ties, mut known: Vec<Vec<u128>>) -> Compared {
         for ((member, rows), known) in self.members.iter().zip(&rows).zip(&mut known) {
             if let RunLocation::Memory(chunk) = &member.location {
-                *known = hashes(rows.clone().map(|row| chunk.line(row)), chunk.columns(), rows.clone());
+                *known = row_hashes(chunk, rows.clone());
             }
         }
         let hash = |one: &Candidate| known[one.member as usize][one.row as usize - rows[one.member as usize].start];
@@ -160,35 +150,4 @@ impl Batch {
         };
         Compared::Kept(self.windows.iter().map(of_window).collect())
     }
-}
-
-async fn read_block<T: Send + 'static>(
-    reader: &Reader,
-    block: BlockRef,
-    rows: Vec<Range<usize>>,
-    needs: RequiredColumns,
-    extract: Extract<T>,
-) -> Result<Result<Vec<Vec<T>>, ReadError>, QueryError> {
-    let fetch = Fetch::new(&reader.work, block.entry(), &extents_needed(block.entry(), &needs, &FramesOf(&rows)))?;
-    let raw = fetch.read(&reader.catalog, &block.open).await;
-    // Lines are much slower to decode than timestamps.
-    let steps = if needs.lines == LineNeed::Bytes { usize::MAX } else { block.entry().rows as usize / ROWS_PER_STEP };
-    let decode = move || {
-        let raw = raw?;
-        let columns = raw.decode(&mut Decoder::new(), block.entry(), &needs, &FramesOf(&rows)).map_err(|error| block.damaged(error))?;
-        Ok(rows.into_iter().map(|rows| extract(&columns, rows)).collect())
-    };
-    reader.work.steps(steps, move || Ok(decode())).await
-}
-
-/// Hashes entries. The hashes of metadata pairs are added, so their order does not matter.
-fn hashes<'a>(lines: impl Iterator<Item = &'a [u8]>, columns: &[Column], rows: Range<usize>) -> Vec<u128> {
-    let mut hashes: Vec<u128> = lines.map(xxh3_128).collect();
-    for column in columns.iter().filter(|column| !column.is_derived()) {
-        let seed = xxh3_64(column.name().as_bytes());
-        for (row, value) in column.present(rows.clone()) {
-            hashes[row - rows.start] = hashes[row - rows.start].wrapping_add(xxh3_128_with_seed(value, seed));
-        }
-    }
-    hashes
 }

@@ -11,7 +11,7 @@ use crate::sources::memory;
 use crate::sources::reader::Reader;
 use crate::sources::tables::{self, Choose, Opened, StreamChoice};
 use crate::sources::tenants::View;
-use crate::sources::wanted::{MatchingWanted, Wanted};
+use crate::sources::wanted::MatchingWanted;
 use futures::TryStreamExt;
 use skald_model::{Day, TimeRange, Timestamp};
 use skald_rpc::Ingester;
@@ -24,17 +24,17 @@ use std::sync::Arc;
 const COMPRESSION: u64 = 8;
 
 impl Batches {
-    /// Finds the windows of the `parts` of `range`, which ascend.
+    /// Finds the windows of the needed times of `range`.
     ///
     /// Queries memory first and then the catalogue. Rows flushed in between are in the first result, so their objects will be skipped.
     pub(crate) async fn find(
         ingester: &dyn Ingester,
         reader: &Reader,
         caller: &Caller,
-        wanted: Arc<dyn Wanted>,
+        needs: memory::Needs<'_>,
         range: TimeRange,
-        parts: &[TimeRange],
     ) -> Result<Self, QueryError> {
+        let memory::Needs { wanted, times: parts, .. } = needs;
         let Some(hull) = parts.iter().copied().reduce(|all, part| all.hull(part)) else { return Ok(Batches::none(range)) };
         let parts = parts.iter().map(|part| open_ended(*part, range)).collect();
         let range = range.intersection(hull);
@@ -42,7 +42,9 @@ impl Batches {
         let mut memory = SourceList::new(reader.work.budget());
         let mut by_day = BTreeMap::<Day, TenantTables>::new();
         for view in View::of_all(caller, std::slice::from_ref(wanted.selector()))? {
-            let mut in_memory = memory::select(ingester, reader, &view, range, memory::Contents::RowsFor(wanted.pipeline())).await?;
+            let mut in_memory = memory::select(ingester, reader, &view, batches.range, memory::Contents::Rows(needs)).await?;
+            batches.narrow(in_memory.answered);
+            let range = batches.range;
             let (number, store) = (batches.tenants.len(), reader.work.reads_store());
             for table in reader.catalog.tables_beside(view.tenant(), range, &in_memory.told).await {
                 by_day.entry(table.id.day).or_default().push((number, table));
@@ -57,6 +59,12 @@ impl Batches {
         reader.work.profiler().inspect(|profiler| profiler.found(profile::of_memory(&memory.sources)));
         batches.add_windows(reader, by_day, memory).await?;
         Ok(batches)
+    }
+
+    fn narrow(&mut self, answered: TimeRange) {
+        self.answered = self.answered.intersection(answered);
+        self.range = self.range.intersection(answered);
+        self.parts = self.own_parts([answered]);
     }
 
     async fn add_windows(&mut self, reader: &Reader, by_day: BTreeMap<Day, TenantTables>, memory: SourceList) -> Result<(), QueryError> {
