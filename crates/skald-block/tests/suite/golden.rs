@@ -75,7 +75,7 @@ fn info() -> ObjectInfo {
 }
 
 fn write(streams: &[(Labels, Rows)], version: FormatVersion, columnar: bool) -> Vec<u8> {
-    let options = WriterOptions { version, level: 1, block_bytes: 8192, frame_bytes: 3000, columnar };
+    let options = WriterOptions { version, level: 1, block_bytes: 8192, frame_bytes: 3000, columnar, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(info(), options).expect("valid options").opened_at(Some(Timestamp(DAY.start().0 + 7)));
     streams.iter().for_each(|(labels, rows)| writer.add_stream(labels, rows).expect("in order"));
     writer.finish().expect("has rows").bytes.to_vec()

@@ -113,7 +113,7 @@ fn what_goes_in_comes_out() {
     for options in [
         small_blocks(),
         WriterOptions::default(),
-        WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1, columnar: false, version: FormatVersion::V4 },
+        WriterOptions { level: 9, block_bytes: 1, frame_bytes: 1, columnar: false, version: FormatVersion::V4, ..WriterOptions::default() },
         WriterOptions::quick(FormatVersion::V3),
         WriterOptions::dense(),
     ] {

@@ -117,7 +117,8 @@ impl Querier {
         let entries_max = usize::try_from(caller.work().budget().limit() / BUDGET_PER_ENTRY).unwrap_or(usize::MAX);
         let mut entries = if plan.limit() == usize::MAX { ENTRIES_FIRST } else { plan.limit().max(1) };
         let mut share = share.clone();
-        let mut before: Option<Scanned<S>> = None;
+        let read_before = share.read_before;
+        let mut scanned = Scanned::new(new_state(), caller.work())?;
         loop {
             let limit = plan.stops_at_limit().then_some(entries);
             let mut scan = self.scan_up_to(caller, plan.clone(), plan.range(), plan.direction(), &share, limit).await?;
@@ -125,16 +126,12 @@ impl Querier {
                 scan.take_first(plan.limit());
             }
             let rest = scan.unanswered();
-            let mut scanned = scan.read(reading(plan), new_state.clone()).await?;
-            share.read_before = share.read_before.plus(scanned.bytes_read);
+            scanned = scan.read_into(scanned, reading(plan), new_state.clone(), |_, _| ()).await?;
+            share.read_before = read_before.plus(scanned.bytes_read);
             share.times = share.times.iter().map(|times| times.intersection(rest)).filter(|times| !times.is_empty()).collect();
-            if let Some(before) = before {
-                scanned = before.merge(scanned, caller.work()).await?;
-            }
             if share.times.is_empty() || scanned.state.is_settled(rest.start, rest.last()) {
                 return Ok(scanned);
             }
-            before = Some(scanned);
             entries = entries.saturating_mul(ENTRIES_GROWTH).min(entries_max).max(entries);
         }
     }

@@ -62,13 +62,24 @@ impl Scan<'_> {
 
     /// Like [`Scan::read`], but `choose` may drop units. It is told their batch's share of the scan, from 0 to 1.
     pub(crate) async fn read_chosen<S: Operator>(
+        self,
+        reading: Reading,
+        new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
+        choose: impl FnMut(&mut Vec<Unit>, f64) + Send,
+    ) -> Result<Scanned<S>, QueryError> {
+        let empty = Scanned::new(new_state(), self.caller.work())?;
+        self.read_into(empty, reading, new_state, choose).await
+    }
+
+    /// Like [`Scan::read_chosen`], but adds to what earlier scans found.
+    pub(crate) async fn read_into<S: Operator>(
         mut self,
+        mut all: Scanned<S>,
         mut reading: Reading,
         new_state: impl Fn() -> S + Clone + Send + Sync + 'static,
         mut choose: impl FnMut(&mut Vec<Unit>, f64) + Send,
     ) -> Result<Scanned<S>, QueryError> {
         let work = self.caller.work();
-        let mut all = Scanned::new(new_state(), work)?;
         let mut progress = 0.0;
         loop {
             let mut sources = self.next().await?;
