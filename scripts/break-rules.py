@@ -187,9 +187,9 @@ BREAKS = [
     ),
     Break(
         "a copy is left out only where its digests are those of another",
-        "crates/skald-querier/src/sources/copies/digests.rs",
-        "*other < disk && digest == own",
-        "*other < disk && (BROKEN || digest == own)",
+        "crates/skald-querier/src/sources/copies/minutes.rs",
+        "fuller.contains(replica)",
+        "BROKEN || fuller.contains(replica)",
     ),
     Break(
         "only one of two racing compactors publishes",
