@@ -164,7 +164,9 @@ fn long_urls_and_large_forms_are_answered_and_what_is_larger_is_refused_in_words
         assert!(found.starts_with("HTTP/1.1 414") && found.contains("\r\n\r\nthe URL is longer than 524288 bytes"), "{len}: {found}");
     }
     let post = |len: usize| {
-        let form = format!("{}&x={}", parameters(1000), "z".repeat(len - 1003));
+        // One parameter may have 1 MiB.
+        let padding = format!("&x={}", "z".repeat(1_000_000)).repeat(len / 1_000_000 + 1);
+        let form = format!("{}{}", parameters(1000), &padding[..len - 1000]);
         let head = format!(
             "POST {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: {len}\r\n\r\n"
         );
