@@ -67,12 +67,6 @@ impl DataObject {
         Arc::new(DataObject::new(u64::MAX, name, size))
     }
 
-    /// A stored object reported by another process. It belongs to no table here, and its cache key derives from its name.
-    pub fn stored(name: ObjectName, size: u64) -> Arc<Self> {
-        let id = 1 << 63 | xxhash_rust::xxh3::xxh3_64_with_seed(name.to_string().as_bytes(), size);
-        Arc::new(DataObject::new(id, name, size))
-    }
-
     /// Whether only its ingester is known to have it.
     pub fn is_queued(&self) -> bool {
         self.is_queued.load(Ordering::Acquire)
