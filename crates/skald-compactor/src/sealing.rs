@@ -9,6 +9,7 @@ use skald_runtime::chain;
 use skald_store::hash_chain::{ChainError, Change, Hash, History, ObjectRecord, Reason, Snapshot, Step, hash_if_sound, hash_object};
 use skald_store::{DataObject, Merge, ReadError, Slice, Table, TableId};
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tracing::{error, warn};
 
@@ -46,6 +47,8 @@ impl Compactor {
         let mut unsealed = table.objects.clone();
         unsealed.retain(|object| self.catalog.is_stored(object) && history.hash_of(&object.path).is_none());
         unsealed.retain(|object| !merged_soon.contains(&object.id()));
+        // The catalogue would have to copy it for the next link.
+        drop(history);
         let mut hashes = Vec::new();
         for batch in unsealed.chunks(self.cores) {
             if is_late() {
@@ -90,12 +93,12 @@ impl Compactor {
 
     /// Appends the manifest's changes to the table's chain. A failure does not block other work, since later manifests carry the changes
     /// forward. Returns an empty history if the chain is damaged, and `None` if the store is unreachable.
-    pub(crate) async fn record(&self, id: &TableId) -> Option<History> {
+    pub(crate) async fn record(&self, id: &TableId) -> Option<Arc<History>> {
         match self.catalog.record(id).await {
             Ok(history) => Some(history),
             Err(error) => {
                 self.note_chain_failure(id, &error);
-                (error.kind() == ErrorKind::Corrupt).then(History::default)
+                (error.kind() == ErrorKind::Corrupt).then(Arc::default)
             }
         }
     }

@@ -2,13 +2,17 @@
 
 use crate::{ObjectStore, StoreError};
 use bytes::Bytes;
+use futures::future::OptionFuture;
 use skald_model::ErrorKind;
 use std::collections::BTreeMap;
+use tokio::sync::Semaphore;
 
 /// Versions kept for readers that have just listed them.
 const KEPT: usize = 8;
 /// Maximum attempts to read the newest version while others replace it.
 const READS_MAX: usize = 5;
+/// A version of this size is a large one.
+const LARGE: u64 = 4 << 20;
 
 /// Why a document was not read, or not replaced.
 #[derive(Debug, thiserror::Error)]
@@ -42,17 +46,23 @@ pub struct Numbered<'a> {
     store: &'a dyn ObjectStore,
     folder: &'a str,
     kept: usize,
+    large_reads: Option<&'a Semaphore>,
 }
 
 impl<'a> Numbered<'a> {
     /// The document whose versions are in `folder`, which must end with a slash.
     pub fn new(store: &'a dyn ObjectStore, folder: &'a str) -> Self {
-        Numbered { store, folder, kept: KEPT }
+        Numbered { store, folder, kept: KEPT, large_reads: None }
     }
 
     /// Keeps only the newest `versions` versions.
     pub(crate) fn keeping(self, versions: usize) -> Self {
         Numbered { kept: versions, ..self }
+    }
+
+    /// Has [`Numbered::newest`] wait for one of these permits before it fetches a large version.
+    pub(crate) fn limited_by(self, large_reads: Option<&'a Semaphore>) -> Self {
+        Numbered { large_reads, ..self }
     }
 
     /// The newest version number, or 0 if there is none.
@@ -67,6 +77,7 @@ impl<'a> Numbered<'a> {
     pub async fn newest(&self) -> Result<Option<(u64, Bytes)>, NumberedError> {
         for _ in 0..READS_MAX {
             let Some((number, size)) = self.list().await?.pop_last() else { return Ok(None) };
+            let _permit = OptionFuture::from(self.large_reads.filter(|_| size >= LARGE).map(Semaphore::acquire)).await;
             if let Some(text) = self.read(number, size).await? {
                 return Ok(Some((number, text)));
             }

@@ -122,16 +122,32 @@ impl fmt::Display for ObjectName {
         let ObjectName { table, origin, class } = self;
         match origin {
             Origin::Incoming { disk, first, last, attempt } => {
-                write!(f, "{table}/incoming/{disk}-{}-{}", first.generation, first.part)?;
-                if last != first {
-                    write!(f, "+{}-{}", last.generation, last.part)?;
-                }
-                write!(f, "-{class}")?;
-                if *attempt > 0 { write!(f, "~{attempt}") } else { Ok(()) }
+                write!(f, "{table}/incoming/{disk}")?;
+                write_after_disk(f, *first, *last, class, *attempt)
             }
             Origin::Merged { id } => write!(f, "{table}/merged/{id:032x}-{class}"),
         }
     }
+}
+
+/// Writes the end of an incoming object's name.
+pub(crate) fn write_after_disk(
+    out: &mut impl fmt::Write,
+    first: GenerationPart,
+    last: GenerationPart,
+    class: &str,
+    attempt: u32,
+) -> fmt::Result {
+    write!(out, "-{}-{}", first.generation, first.part)?;
+    if last != first {
+        write!(out, "+{}-{}", last.generation, last.part)?;
+    }
+    write!(out, "-{class}")?;
+    if attempt > 0 { write!(out, "~{attempt}") } else { Ok(()) }
+}
+
+pub(crate) fn is_class(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 impl FromStr for ObjectName {
@@ -159,8 +175,7 @@ fn parse(text: &str) -> Option<ObjectName> {
         }
         _ => return None,
     };
-    let is_class = !class.is_empty() && class.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    is_class.then(|| ObjectName { table, origin, class: class.to_owned() })
+    is_class(class).then(|| ObjectName { table, origin, class: class.to_owned() })
 }
 
 fn parse_incoming(file: &str) -> Option<(Origin, &str)> {

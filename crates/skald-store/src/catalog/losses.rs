@@ -24,6 +24,8 @@ use tracing::{debug, warn};
 const PAUSE: Duration = Duration::from_secs(60);
 /// How long a query waits for a comparison. It may need nothing else from the store.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// Long chains that are fetched at a time. A day of 1 TB has about 10 MB, and a query may load a month of them.
+pub(super) const LONG_CHAINS_MAX: usize = 3;
 /// So many days before a tenant's oldest table are compared. Chains outlive retention, so there are ever more of them.
 const EARLIER_DAYS: usize = 31;
 /// An object is taken to have no entry that is later than its record in the chain by more than this. So a loss in the morning does not
@@ -86,20 +88,26 @@ impl Catalog {
         self.unconfirmed.0.lock().keys().cloned().collect()
     }
 
-    /// Reads a table's chain for [`Catalog::confirm_by`]. `None` if that fails or takes too long.
-    pub(super) async fn read_chain(&self, id: &TableId) -> Option<History> {
-        self.within_patience(id, hash_chain::read(self.store.as_ref(), id)).await.map(|chain| History::of(&chain, &[]))
+    /// Reads the names that a table's chain has as live, for [`Catalog::confirm_by`]. `None` if that fails or takes too long.
+    /// Many tables load at once, so the rest of the chain is not kept.
+    pub(super) async fn read_chain(&self, id: &TableId) -> Option<Vec<String>> {
+        self.within_patience(id, self.live_in_chain(id)).await
     }
 
-    /// Confirms a table that was just loaded, if it has all that is live in `history`. Without one, the comparison is put off.
-    pub(super) fn confirm_by(&self, id: &TableId, history: Option<&History>) {
+    async fn live_in_chain(&self, id: &TableId) -> Result<Vec<String>, ChainError> {
+        let chain = hash_chain::read_limited(self.store.as_ref(), id, Some(&self.long_chains)).await?;
+        Ok(History::of(&chain, &[]).live().cloned().collect())
+    }
+
+    /// Confirms a table that was just loaded, if it has all that is `recorded` as live. If that is unknown, the comparison is put off.
+    pub(super) fn confirm_by(&self, id: &TableId, recorded: Option<&[String]>) {
         let Some(comparison) = self.unconfirmed.0.lock().get(id).cloned() else { return };
         let table = self.known_table(id);
         if table.as_ref().is_some_and(|table| table.problem.is_some()) {
             return;
         }
-        match history {
-            Some(history) if has_all(&live_names(table.as_deref()), history) => self.unconfirmed.confirm(id, &comparison),
+        match recorded {
+            Some(recorded) if has_all(&live_names(table.as_deref()), recorded) => self.unconfirmed.confirm(id, &comparison),
             Some(_) => {}
             None => {
                 if let Ok(mut state) = comparison.try_lock() {
@@ -158,7 +166,7 @@ impl Catalog {
         let _place = self.loads.acquire().await;
         let (store, table) = (self.store.as_ref(), self.known_table(id));
         let live = live_names(table.as_deref());
-        if has_all(&live, &History::of(&hash_chain::read(store, id).await?, &[])) {
+        if has_all(&live, &self.live_in_chain(id).await?) {
             return Ok(LostObjects::new());
         }
         // Most likely a compactor has changed the table since it was listed.
@@ -175,6 +183,6 @@ fn live_names(table: Option<&Table>) -> HashSet<&String> {
     table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect()
 }
 
-fn has_all(live: &HashSet<&String>, history: &History) -> bool {
-    history.live().all(|name| live.contains(name))
+fn has_all(live: &HashSet<&String>, recorded: &[String]) -> bool {
+    recorded.iter().all(|name| live.contains(name))
 }

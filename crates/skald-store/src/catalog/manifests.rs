@@ -59,7 +59,7 @@ impl Catalog {
         let (retired, mut listing) = (self.retired_names(id), None);
         let is_checked = check == ChainCheck::Alongside && self.unconfirmed.has(id);
         let reading_chain = OptionFuture::from(is_checked.then(|| self.read_chain(id)));
-        let (newest, history) = join(self.load(id, &mut listing), reading_chain).await;
+        let (newest, recorded) = join(self.load(id, &mut listing), reading_chain).await;
         if let Err(error) = &newest {
             self.metrics.manifest_failures.inc();
             warn!(table = %id, error = chain(error), "cannot read the manifest of a table, entries may be missing from answers");
@@ -87,8 +87,8 @@ impl Catalog {
             self.unconfirmed.add(id.clone());
         }
         self.count_out(&gone);
-        if let Some(history) = history {
-            self.confirm_by(id, history.as_ref());
+        if let Some(recorded) = recorded {
+            self.confirm_by(id, recorded.as_deref());
         }
     }
 

@@ -77,10 +77,11 @@ pub struct Catalog {
     /// Objects of removed days. Their files are deleted once no reader holds them.
     withdrawn: Mutex<Vec<Weak<DataObject>>>,
     unconfirmed: Unconfirmed,
-    /// The long hash chain that was used last.
-    last_chain: Mutex<Option<(TableId, hash_chain::Chain)>>,
+    /// The long hash chain that was used last, with its history.
+    last_chain: Mutex<Option<(TableId, hash_chain::Chain, Arc<hash_chain::History>)>>,
     /// Limits the tables that load at a time.
     loads: Semaphore,
+    long_chains: Semaphore,
     caches: Caches,
     next_id: AtomicU64,
     removals: AtomicU64,
@@ -180,6 +181,7 @@ impl Catalog {
             unconfirmed: Unconfirmed::default(),
             last_chain: Mutex::default(),
             loads: Semaphore::new(LOADS_MAX),
+            long_chains: Semaphore::new(losses::LONG_CHAINS_MAX),
             next_id: AtomicU64::new(0),
             removals: AtomicU64::new(0),
             metrics,

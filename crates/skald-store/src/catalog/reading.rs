@@ -212,12 +212,17 @@ impl Catalog {
     }
 
     async fn list_table(&self, id: &TableId) -> Result<(), LoadError> {
-        let (files, history) = join(load_table(self.store.as_ref(), id), self.read_chain(id)).await;
-        let TableFiles { listing, manifest } = files?;
-        self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
-        self.install(id, listing, manifest.as_ref());
-        self.unconfirmed.add(id.clone());
-        self.confirm_by(id, history.as_ref());
+        // Listing and manifest are large, and are not held while the chain is awaited.
+        let install = async {
+            let TableFiles { listing, manifest } = load_table(self.store.as_ref(), id).await?;
+            self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
+            self.install(id, listing, manifest.as_ref());
+            self.unconfirmed.add(id.clone());
+            Ok::<(), LoadError>(())
+        };
+        let (installed, recorded) = join(install, self.read_chain(id)).await;
+        installed?;
+        self.confirm_by(id, recorded.as_deref());
         Ok(())
     }
 

@@ -6,6 +6,7 @@ use crate::TableId;
 use crate::hash_chain::{self, ChainError, Change, History, Step};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
 
 /// Shorter chains, in bytes, are cheap to read again, and do not displace a long one from memory.
 const LONG_CHAIN: usize = 32 << 10;
@@ -15,7 +16,7 @@ impl Catalog {
     ///
     /// # Errors
     /// See [`ChainError`]. The next manifest carries the changes on.
-    pub async fn record(&self, id: &TableId) -> Result<History, ChainError> {
+    pub async fn record(&self, id: &TableId) -> Result<Arc<History>, ChainError> {
         self.read_manifest(id).await;
         let carried = self.with_slot(id, Slot::carried).unwrap_or_default();
         let history = self.append_to_chain(id, &carried).await?;
@@ -31,12 +32,14 @@ impl Catalog {
     ///
     /// # Errors
     /// See [`ChainError`].
-    pub async fn append_to_chain(&self, id: &TableId, changes: &[Change]) -> Result<History, ChainError> {
-        let known = self.last_chain.lock().take_if(|(table, _)| table == id).map(|(_, chain)| chain);
+    pub async fn append_to_chain(&self, id: &TableId, changes: &[Change]) -> Result<Arc<History>, ChainError> {
+        let last = self.last_chain.lock().take_if(|(table, ..)| table == id);
+        let (known, history) = last.map(|(_, chain, history)| (chain, history)).unzip();
         let chain = hash_chain::append_to(self.store.as_ref(), id, known, changes).await?;
-        let history = History::of(&chain, &[]);
+        let mut history = history.unwrap_or_default();
+        Arc::make_mut(&mut history).follow(&chain);
         if chain.text().len() >= LONG_CHAIN {
-            *self.last_chain.lock() = Some((id.clone(), chain));
+            *self.last_chain.lock() = Some((id.clone(), chain, history.clone()));
         }
         Ok(history)
     }

@@ -1,6 +1,6 @@
 //! The state that results from a table's changes.
 
-use super::{Chain, Change, Hash, ObjectRecord, Reason, Step};
+use super::{Chain, Change, Hash, Head, ObjectRecord, Reason, Step};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
 
@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Default)]
 pub struct History {
     changes: Vec<Change>,
+    /// The link of the last change, if [`History::follow`] has replayed them.
+    head: Option<Head>,
     /// Every object that was ever named.
     pub objects: BTreeMap<String, ObjectHistory>,
     /// Objects for which two steps recorded different hashes.
@@ -32,11 +34,17 @@ impl History {
     /// Replays a chain, then the changes that the newest manifest carries.
     pub fn of(chain: &Chain, carried: &[Change]) -> Self {
         let mut history = History::default();
-        for change in chain.changes().chain(chain.lacks(carried)) {
-            change.steps.iter().for_each(|step| history.take(step, Timestamp(change.at)));
-            history.changes.push(change.clone());
-        }
+        chain.changes().chain(chain.lacks(carried)).for_each(|change| history.replay(change));
         history
+    }
+
+    /// Becomes the history of `chain`. If that has only grown since the last call, only its new links are replayed.
+    pub(crate) fn follow(&mut self, chain: &Chain) {
+        if !self.head.is_some_and(|head| chain.contains(&head)) {
+            *self = History::default();
+        }
+        chain.changes().skip(self.changes.len()).for_each(|change| self.replay(change));
+        self.head = chain.head();
     }
 
     /// Oldest first, each with its time.
@@ -75,6 +83,11 @@ impl History {
         self.objects.iter().filter(move |(_, known)| !known.is_live && known.reason == reason).map(|(name, known)| (name, known.since))
     }
 
+    fn replay(&mut self, change: &Change) {
+        change.steps.iter().for_each(|step| self.take(step, Timestamp(change.at)));
+        self.changes.push(change.clone());
+    }
+
     fn take(&mut self, step: &Step, at: Timestamp) {
         let objects = step.removed.iter().map(|object| (object, false)).chain(step.added.iter().map(|object| (object, true)));
         for (object, is_live) in objects {
@@ -91,6 +104,28 @@ impl History {
         }
         for name in &step.written_off {
             self.objects.get_mut(name).into_iter().for_each(|known| known.is_written_off = true);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::TableId;
+    use skald_model::{Day, TenantId};
+
+    #[test]
+    fn a_history_follows_a_chain_that_grows_shrinks_or_is_replaced() {
+        let mut history = History::default();
+        for names in [&["a"][..], &["a", "b", "c"], &["a", "b", "c"], &["a", "x", "y", "z"], &["a"], &[]] {
+            let mut chain = Chain::new(&TableId { tenant: TenantId::without_tenants(), day: Day(1) });
+            for name in names {
+                let seal = Step::new(Reason::Seal, Vec::new(), vec![ObjectRecord::named(name)]);
+                chain.push(Change { id: name.to_string(), at: 0, steps: vec![seal] }, None);
+            }
+            history.follow(&chain);
+            assert_eq!(history.live().map(String::as_str).collect::<Vec<_>>(), names);
+            assert_eq!(history.steps().count(), names.len());
         }
     }
 }

@@ -7,6 +7,7 @@ use skald_block::{FormatError, verify_checksums};
 use skald_model::seam::{CpuPool, run_on_pool};
 use skald_model::{Day, ErrorKind, TenantId};
 use std::collections::BTreeSet;
+use tokio::sync::Semaphore;
 
 /// Folder of the chains in a store.
 pub const FOLDER: &str = "~chain/";
@@ -100,7 +101,14 @@ pub fn folder(table: &TableId) -> String {
 /// # Errors
 /// When the store fails, or the chain is damaged.
 pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, ChainError> {
-    let Some((named, bytes)) = Numbered::new(store, &folder(table)).newest().await? else { return Ok(Chain::new(table)) };
+    read_limited(store, table, None).await
+}
+
+/// Like [`read`]. A chain of several MB is fetched only with a permit of `large_reads`.
+pub(crate) async fn read_limited(store: &dyn ObjectStore, table: &TableId, large_reads: Option<&Semaphore>) -> Result<Chain, ChainError> {
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(large_reads).newest().await? else {
+        return Ok(Chain::new(table));
+    };
     match Chain::parse(table, &bytes) {
         Ok(chain) if chain.length() == named => Ok(chain),
         Ok(chain) => Err(ChainError::Damaged(table.clone(), ChainDamage::Length { found: chain.length(), named })),

@@ -2,6 +2,7 @@
 //!
 //! Consecutive generations are not collapsed into ranges, because an object uploaded late can fall between others without being absorbed.
 
+use crate::object_name::{is_class, write_after_disk};
 use crate::{ObjectName, Origin, TableId};
 use serde::{Deserialize, Serialize};
 use skald_model::{DiskId, Generation, GenerationPart};
@@ -61,20 +62,21 @@ impl Absorbed {
         }
     }
 
-    /// The names, relative to the table's folder. `None` if any is malformed.
+    /// The full names. `None` if any is malformed.
     pub(super) fn names(self, table: &TableId) -> Option<Vec<String>> {
         let Group { disk, class, parts } = match self {
-            Absorbed::Name(name) => return Some(vec![name]),
+            Absorbed::Name(name) => return Some(vec![format!("{table}/{name}").parse::<ObjectName>().ok()?.to_string()]),
             Absorbed::Group(group) => group,
         };
-        let (disk, folder) = (disk.parse().ok()?, format!("{table}/"));
+        let start = format!("{table}/incoming/{}", disk.parse::<DiskId>().ok()?);
+        let mut buffer = start.clone();
         let name = |part: &str| {
-            let (first, last, attempt) = parse_part(part)?;
-            let origin = Origin::Incoming { disk, first, last, attempt };
-            let name = ObjectName { table: table.clone(), origin, class: class.clone() }.to_string();
-            name.strip_prefix(&folder).map(str::to_owned)
+            let (first, last, attempt) = parse_part(part).filter(|(first, last, _)| first <= last)?;
+            buffer.truncate(start.len());
+            write_after_disk(&mut buffer, first, last, &class, attempt).ok()?;
+            Some(buffer.clone())
         };
-        parts.split(' ').map(name).collect()
+        if is_class(&class) { parts.split(' ').map(name).collect() } else { None }
     }
 }
 

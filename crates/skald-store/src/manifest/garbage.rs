@@ -33,8 +33,8 @@ pub struct KeptManifests {
     pub newest: Option<Manifest>,
     /// The files that any of them names.
     named: HashSet<String>,
-    /// The objects that all of them absorb.
-    absorbed: HashSet<String>,
+    /// The listed objects that all of them absorb, sorted.
+    absorbed: Vec<String>,
 }
 
 impl KeptManifests {
@@ -47,16 +47,28 @@ impl KeptManifests {
         for number in kept(listing, now).into_iter().rev() {
             let manifest = read_manifest(store, table, number, listing.manifests[&number].size).await?;
             let Content { objects, index, absorbed, .. } = &manifest.content;
-            let is_newest = all.newest.is_none();
             all.numbers.push(number);
             all.named.extend(objects.iter().chain(index).map(|file| file.name.clone()));
-            all.absorbed = absorbed.iter().filter(|name| is_newest || all.absorbed.contains(*name)).cloned().collect();
+            if all.newest.is_none() {
+                all.absorbed = listing.incoming.iter().map(|(_, meta)| meta.name.clone()).collect();
+                all.absorbed.sort_unstable();
+            }
+            keep_common(&mut all.absorbed, absorbed);
             if all.newest.get_or_insert(manifest).removes_all() {
                 break;
             }
         }
         Ok(all)
     }
+}
+
+/// Keeps the `names` that are among `others`. Both are sorted.
+fn keep_common(names: &mut Vec<String>, others: &[String]) {
+    let mut others = others.iter().peekable();
+    names.retain(|name| {
+        while others.next_if(|other| *other < name).is_some() {}
+        others.peek().is_some_and(|other| *other == name)
+    });
 }
 
 /// The table's deletable files, in a safe deletion order: manifests last, oldest first. `now` is the store's time, see [`store_now`].
@@ -75,7 +87,7 @@ pub fn garbage(listing: &Listing, kept: &KeptManifests, now: Timestamp, delay: D
     if removal.is_some() && !is_due {
         return Vec::new();
     }
-    let is_absorbed = |name: &str| is_due && !kept.named.contains(name) && kept.absorbed.contains(name);
+    let is_absorbed = |name: &String| is_due && !kept.named.contains(name) && kept.absorbed.binary_search(name).is_ok();
     let by_name = listing.merged.iter().map(|(_, meta)| meta).chain(&listing.index);
     let abandoned = by_name.filter(|meta| !kept.named.contains(meta.name.as_str()) && meta.modified.plus(ABANDONED_AFTER) <= now);
     let absorbed = listing.incoming.iter().map(|(_, meta)| meta).filter(|meta| is_absorbed(&meta.name));

@@ -192,8 +192,8 @@ impl Manifest {
         }
         let mut absorbed = Vec::with_capacity(absorbed_len);
         for part in text.absorbed {
-            let short = part.names(table).ok_or_else(|| ManifestError::Malformed("an absorbed object has no name".to_owned()))?;
-            absorbed.extend(names(short)?);
+            let of_part = part.names(table).ok_or_else(|| ManifestError::Malformed("an absorbed object has no name".to_owned()))?;
+            absorbed.extend(of_part);
         }
         absorbed.sort_unstable();
         let content = Content {
