@@ -24,11 +24,16 @@ const LIST_MIN: usize = 8;
 /// the cluster, and together three quarters.
 const ALTERNATIVES_MAX: usize = 3;
 const ALTERNATIVE_LINES_MIN: usize = 10;
+/// A text is first rendered from up to so many lines of its cluster. It nearly always matches the others too.
+const RENDERED_LINES: usize = 512;
 
 /// Learns templates, most frequent first. The result does not depend on the order of the lines.
 pub(super) fn learn(sampled: &[Sampled]) -> Vec<Template> {
-    let mut lines: Vec<(Level, Line<'_>)> = sampled.iter().map(|sampled| (sampled.level, cut(&sampled.line))).collect();
-    lines.sort_by(|a, b| (a.0, a.1.bytes).cmp(&(b.0, b.1.bytes)));
+    // Sorted first, so that the tokens lie in memory in the order in which they are visited.
+    let mut sampled: Vec<(Level, &[u8])> = sampled.iter().map(|sampled| (sampled.level, &*sampled.line)).collect();
+    sampled.sort_unstable();
+    let mut tokens = Tokens::default();
+    let lines: Vec<(Level, Line<'_>)> = sampled.into_iter().map(|(level, line)| (level, cut(line, &mut tokens))).collect();
     let mut groups: BTreeMap<(Level, u64), Vec<&Line<'_>>> = BTreeMap::new();
     for (level, line) in lines.iter().filter(|(_, line)| !line.bytes.is_empty()) {
         groups.entry((*level, line.tokens.shape)).or_default().push(line);
@@ -44,10 +49,9 @@ pub(super) fn learn(sampled: &[Sampled]) -> Vec<Template> {
     templates
 }
 
-fn cut(line: &[u8]) -> Line<'_> {
-    let mut tokens = Tokens::default();
-    tokens.read(line);
-    Line { bytes: line, tokens }
+fn cut<'a>(line: &'a [u8], buffer: &mut Tokens) -> Line<'a> {
+    buffer.read(line);
+    Line { bytes: line, tokens: buffer.clone() }
 }
 
 /// Lines that are the same message apart from variable parts.
@@ -185,12 +189,21 @@ fn template(level: Level, shape: u64, lines: &[&Line<'_>]) -> Template {
     let fixed: Vec<bool> = (0..lines[0].tokens.chunks.len()).map(|at| is_fixed(lines, at)).collect();
     let literal = |at: usize| (fixed[at] && lines[0].kind(at) != Kind::Key).then(|| (at as u32, lines[0].chunk(at).hash));
     let literals = (0..fixed.len()).filter_map(literal).collect();
-    // The shortest text that matches all lines, else the one that matches most.
-    let texts = [Style::Joined, Style::Apart, Style::Plain].map(|style| render(lines, &fixed, style));
+    Template { level, shape, literals, text: text(lines, &fixed), weight: lines.len() }
+}
+
+/// The shortest text that matches all lines, else the one that matches most.
+fn text(lines: &[&Line<'_>], fixed: &[bool]) -> String {
     let matched =
-        |text: &String| LinePattern::parse(text).map_or(0, |pattern| lines.iter().filter(|line| pattern.matches(line.bytes)).count());
+        |text: &str| LinePattern::parse(text).map_or(0, |pattern| lines.iter().filter(|line| pattern.matches(line.bytes)).count());
+    let few: Vec<&Line<'_>> = lines.iter().copied().step_by(lines.len().div_ceil(RENDERED_LINES)).collect();
+    let likely = render(&few, fixed, Style::Joined);
+    if matched(&likely) == lines.len() {
+        return likely;
+    }
+    let texts = [Style::Joined, Style::Apart, Style::Plain].map(|style| render(lines, fixed, style));
     let best = texts.into_iter().map(|text| (matched(&text), text)).reduce(|best, next| if next.0 > best.0 { next } else { best });
-    Template { level, shape, literals, text: best.map(|(_, text)| text).unwrap_or_default(), weight: lines.len() }
+    best.map(|(_, text)| text).unwrap_or_default()
 }
 
 /// Whether chunk `at` is a constant part of the message.
