@@ -1,21 +1,20 @@
 //! Log queries with `dedup`, `sort` or `context`.
 
+mod neighbours;
+
 use crate::evaluate::operator::Operator;
-use crate::evaluate::{Laziness, Reading};
 use crate::queries::answer::{Answer, AnswerData};
 use crate::queries::log::BYTES_PER_STEP;
 use crate::queries::querier::Querier;
-use crate::queries::scan::{Scanned, in_order, merged};
+use crate::queries::scan::Scanned;
 use crate::queries::sharing::{self, Job, QueryText, Share, Task};
 use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
-use crate::sources::unit::Unit;
 use async_trait::async_trait;
-use skald_logql::exec::{Arranger, Batch, ContextSearch, EvalError, Matches, NeighbourCollector, Selection, Stats, Surroundings};
+use skald_logql::exec::{Arranger, Batch, ContextSearch, EvalError, Matches, Selection, Stats};
 use skald_logql::plan::{ArrangedPlan, Direction};
-use skald_model::{Labels, TimeRange, Timestamp};
-use std::collections::HashMap;
+use skald_model::{TimeRange, Timestamp};
 use std::sync::Arc;
 
 #[derive(Clone)]
@@ -26,9 +25,6 @@ pub(super) struct BestEntries {
     arranger: Arranger,
     is_backward: bool,
 }
-
-/// The operator of a round of `context`.
-struct Neighbours(NeighbourCollector);
 
 impl Querier {
     pub(crate) async fn arranged(&self, caller: &Caller, query: &QueryText, plan: Arc<ArrangedPlan>) -> Result<Answer, QueryError> {
@@ -62,53 +58,6 @@ impl Querier {
         stats.entries_returned = entries.len() as u64;
         Ok(Answer { data: AnswerData::Entries(entries), warnings, stats })
     }
-
-    async fn read_neighbours(
-        &self,
-        caller: &Caller,
-        plan: Arc<ArrangedPlan>,
-        surroundings: Surroundings,
-        range: TimeRange,
-    ) -> Result<(NeighbourCollector, Vec<String>, QueryStats), QueryError> {
-        let (work, surroundings) = (caller.work(), Arc::new(surroundings));
-        let of_plan = surroundings.clone();
-        let plan = Arc::new(work.on_pool(move || Ok(plan.neighbours(&of_plan, range)?)).await?);
-        let (units, sources) = in_order(work, self.sources(caller, plan.clone(), range).await?, plan.direction()).await?;
-        let of_units = surroundings.clone();
-        let units = work.steps(sources.steps, move || Ok(near_matches(units, &of_units))).await?;
-        let reading = Reading::of(plan.pipeline(), Laziness::Whole);
-        let new_state = move || Neighbours(plan.neighbour_collector(surroundings.clone()));
-        let (states, outcome) = self.reader(caller).evaluate(units, reading, new_state.clone()).await?;
-        let (warnings, stats) = outcome.joined(sources);
-        Ok((merged(work, new_state(), states).await?.finish(), warnings, stats))
-    }
-}
-
-/// Leaves out the runs that others keep too far from every match.
-fn near_matches(mut units: Vec<Unit>, surroundings: &Surroundings) -> Vec<Unit> {
-    let mut streams = HashMap::<Labels, Vec<(Timestamp, Timestamp, usize)>>::new();
-    let mut add = |labels: &Labels, (min, max), rows, keep: &Option<Vec<u32>>| {
-        streams.entry(labels.clone()).or_default().push((min, max, keep.as_ref().map_or(rows, Vec::len)));
-    };
-    for unit in &units {
-        match unit {
-            Unit::Memory { labels, rows, keep, .. } => add(labels, unit.time_span(), rows.len(), keep),
-            Unit::Block { runs, .. } => {
-                runs.iter().for_each(|one| add(&one.labels, (one.run.min_time, one.run.max_time), one.run.rows as usize, &one.keep));
-            }
-        }
-    }
-    let mut wanted: HashMap<_, _> =
-        streams.iter().map(|(labels, runs)| (labels, surroundings.wanted_runs(labels, runs).into_iter())).collect();
-    let mut is_next_wanted = |labels: &Labels| wanted.get_mut(labels).and_then(Iterator::next).expect("every run was listed");
-    units.retain_mut(|unit| match unit {
-        Unit::Memory { labels, .. } => is_next_wanted(labels),
-        Unit::Block { runs, .. } => {
-            runs.retain(|run| is_next_wanted(&run.labels));
-            !runs.is_empty()
-        }
-    });
-    units
 }
 
 #[async_trait]
@@ -182,30 +131,5 @@ impl Operator for BestEntries {
 
     fn is_backward(&self) -> bool {
         self.is_backward
-    }
-}
-
-impl Operator for Neighbours {
-    type Output = NeighbourCollector;
-
-    fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError> {
-        Ok(self.0.add_batch(batch, selection, order))
-    }
-
-    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.0.rows_wanted(batch, selection)
-    }
-
-    fn merge(&mut self, other: Self) -> Result<(), EvalError> {
-        self.0.merge(other.0);
-        Ok(())
-    }
-
-    fn finish(self) -> NeighbourCollector {
-        self.0
-    }
-
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
     }
 }

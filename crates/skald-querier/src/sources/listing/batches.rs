@@ -42,6 +42,10 @@ pub(crate) struct Batches {
     left: VecDeque<Window>,
     /// The chunks in memory, until their last window comes.
     memory: Option<SourceList>,
+    /// The times of those chunks.
+    memory_times: Option<TimeRange>,
+    /// Whether every source so far could be read.
+    is_complete: bool,
     /// Warnings and the use of indexes, which the next batch reports.
     missing: Vec<String>,
     index_use: IndexUse,
@@ -66,6 +70,8 @@ impl Batches {
             direction: Direction::Forward,
             left: VecDeque::new(),
             memory: None,
+            memory_times: None,
+            is_complete: true,
             missing: Vec::new(),
             index_use: IndexUse::default(),
             listed: Listed::default(),
@@ -123,10 +129,12 @@ impl Batches {
 
     /// Lists all windows that are left. They must be those of the query's whole range.
     pub(crate) async fn all(&mut self, reader: &Reader) -> Result<Sources, QueryError> {
-        for _ in 0..self.left.len() {
+        let mut asked = VecDeque::new();
+        while !self.left.is_empty() {
             self.ask_indexes(reader).await?;
-            self.left.rotate_left(1);
+            asked.extend(self.left.pop_front());
         }
+        self.left = asked;
         self.list(self.left.len(), reader).await
     }
 
@@ -144,6 +152,7 @@ impl Batches {
 
     /// If the next window is the first of a large day, takes the objects without a selected stream out of all windows of that day.
     async fn ask_indexes(&mut self, reader: &Reader) -> Result<(), QueryError> {
+        self.cut_next_day(reader).await?;
         let Some(first) = self.left.front().filter(|first| first.awaits_index).cloned() else { return Ok(()) };
         let count = self.left.iter().take_while(|window| window.awaits_index && window.day() == first.day()).count();
         let range = first.range.hull(self.left[count - 1].range).intersection(self.range);

@@ -25,6 +25,8 @@ pub(super) struct Window {
     pub(super) is_closed: bool,
     /// Whether it is of a large day whose index has not been asked yet.
     pub(super) awaits_index: bool,
+    /// Whether it stands for all windows of a large day, whose borders are not known yet.
+    pub(super) awaits_times: bool,
     pub(super) stored: Option<StoredWindow>,
 }
 
@@ -46,7 +48,7 @@ impl Window {
         let is_stored = is_closed && is_complete && tables.iter().all(|(_, table)| table.problem.is_none());
         let stored = StoredWindow::of(range, &tables).filter(|_| is_stored);
         let bytes = tables.iter().map(|(_, table)| table.bytes()).sum();
-        Window { range, tables, bytes, has_memory, is_closed, awaits_index: false, stored }
+        Window { range, tables, bytes, has_memory, is_closed, awaits_index: false, awaits_times: false, stored }
     }
 
     pub(super) fn day(&self) -> Day {

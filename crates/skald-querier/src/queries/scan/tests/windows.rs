@@ -69,3 +69,33 @@ fn the_byte_limit_counts_only_what_is_read() {
     assert_eq!(lines(r#"{app=~".+"} |= "entry""#), Some(5), "it stops at its limit");
     assert_eq!(lines(r#"{app=~".+"} != "entry""#), None, "it reads all 880 bytes");
 }
+
+#[test]
+fn context_holds_only_the_footers_beside_its_matches() {
+    let peak = |minutes: i64| {
+        let mut world = large_day(minutes, 10, Limits::default());
+        for minute in [31, minutes - 4] {
+            world.store(&tenant("t"), &[(stream(0), rows(&[(minute * MINUTE + 2, "a match")]))], 100);
+        }
+        let caller = caller(&world);
+        let request = request("{app=`0000`} |= `match` | context before 2 after 2", 0, 24);
+        let answer = block_on(world.querier.query(&caller, request)).expect("answered");
+        let AnswerData::Entries(entries) = answer.data else { panic!("no entries") };
+        let found: BTreeSet<i64> = entries.streams().iter().flat_map(|one| &one.entries).map(|one| one.timestamp.0 / MINUTE).collect();
+        assert_eq!(found, (30..34).chain(minutes - 5..minutes - 1).collect());
+        assert!(answer.stats.blocks_read <= 12, "{} blocks", answer.stats.blocks_read);
+        caller.work().budget().peak()
+    };
+    let (few, many) = (peak(100), peak(500));
+    assert!(many <= few * 11 / 10, "{many} bytes against {few}");
+}
+
+#[test]
+fn a_large_day_without_known_times_is_not_opened_before_a_query_reaches_it() {
+    let mut world = large_day(40, 1, Limits::default());
+    store(&mut world, (0..5).map(|stream| (stream, 30)));
+    let opened = || block_on(world.catalog.objects(&tenant("t"), TimeRange::ALL)).iter().filter(|object| object.rows().is_some()).count();
+    let last = |limit| hours(&ask(&world, QueryRequest { limit, ..request(ALL, 0, 48) }).expect("answered"));
+    assert_eq!((last(5), opened()), (vec![30; 5], 1));
+    assert_eq!((last(6), opened()), (vec![0, 30, 30, 30, 30, 30], 41));
+}

@@ -13,6 +13,7 @@ use crate::sources::tables::{self, Choose, Opened, StreamChoice};
 use crate::sources::tenants::View;
 use crate::sources::wanted::MatchingWanted;
 use futures::TryStreamExt;
+use skald_logql::plan::Direction;
 use skald_model::{Day, TimeRange, Timestamp};
 use skald_rpc::Ingester;
 use skald_store::DataObject;
@@ -50,6 +51,7 @@ impl Batches {
                 by_day.entry(table.id.day).or_default().push((number, table));
             }
             drop(store);
+            batches.is_complete &= in_memory.missing.is_empty();
             batches.missing.append(&mut in_memory.missing);
             let (steps, rows) = (in_memory.steps(), std::mem::take(&mut in_memory.rows));
             let tenant = Arc::new(TenantSearch { number, matcher: Arc::new(MatchingWanted { view, wanted: wanted.clone() }), in_memory });
@@ -69,14 +71,14 @@ impl Batches {
 
     async fn add_windows(&mut self, reader: &Reader, by_day: BTreeMap<Day, TenantTables>, memory: SourceList) -> Result<(), QueryError> {
         let chunks = memory.sources.streams.iter().flat_map(|stream| &stream.runs);
-        let in_memory = chunks.map(|run| TimeRange::closed(run.min, run.max)).reduce(|all, chunk| all.hull(chunk));
+        self.memory_times = chunks.map(|run| TimeRange::closed(run.min, run.max)).reduce(|all, chunk| all.hull(chunk));
         let mut start = Timestamp::MIN;
         for (day, tables) in by_day {
-            self.add_gap(TimeRange { start, end: day.start() }, in_memory);
-            self.add_day(reader, day, tables, in_memory).await?;
+            self.add_gap(TimeRange { start, end: day.start() });
+            self.add_day(reader, day, tables).await?;
             start = day.range().end;
         }
-        self.add_gap(TimeRange { start, end: Timestamp::MAX }, in_memory);
+        self.add_gap(TimeRange { start, end: Timestamp::MAX });
         if let Some(newest) = self.left.iter_mut().rfind(|window| window.has_memory) {
             newest.bytes += memory.sources.line_bytes(self.range) / COMPRESSION;
             self.memory = Some(memory);
@@ -85,33 +87,54 @@ impl Batches {
     }
 
     /// Adds what memory has in the days between two tables.
-    fn add_gap(&mut self, gap: TimeRange, in_memory: Option<TimeRange>) {
-        for range in self.own_parts(in_memory.map(|times| times.intersection(gap))) {
-            self.left.push_back(Window::new(range, Vec::new(), in_memory, false));
+    fn add_gap(&mut self, gap: TimeRange) {
+        for range in self.own_parts(self.memory_times.map(|times| times.intersection(gap))) {
+            self.left.push_back(Window::new(range, Vec::new(), self.memory_times, false));
         }
     }
 
-    async fn add_day(
-        &mut self,
-        reader: &Reader,
-        day: Day,
-        mut tables: TenantTables,
-        in_memory: Option<TimeRange>,
-    ) -> Result<(), QueryError> {
-        let needed = tables.iter().map(|(tenant, table)| table.objects.iter().filter(|object| self.needs(*tenant, object)).count());
-        let is_large = needed.sum::<usize>() > OBJECTS_MAX;
-        let ranges = if is_large {
-            self.read_times(reader, &mut tables).await?;
-            let spans = window::objects(&tables).filter_map(|object| Span::of(object));
-            self.own_parts(borders::cut(day, spans, 0).into_iter().map(|window| window.range))
-        } else {
-            self.own_parts([day.range()])
-        };
-        for (range, tables) in ranges.iter().zip(window::split_tables(&tables, &ranges)) {
-            let window = Window::new(*range, tables, in_memory, self.missing.is_empty());
-            self.left.push_back(Window { awaits_index: is_large, ..window });
+    async fn add_day(&mut self, reader: &Reader, day: Day, tables: TenantTables) -> Result<(), QueryError> {
+        let own = self.own_parts([day.range()]);
+        let Some(hull) = own.iter().copied().reduce(|all, part| all.hull(part)) else { return Ok(()) };
+        let mut needed = Vec::new();
+        for (tenant, table) in &tables {
+            needed.extend(table.objects.iter().filter(|object| self.needs(*tenant, object)));
         }
+        let undated = needed.iter().filter(|object| object.rows().is_none()).count();
+        let windows = if needed.len() <= OBJECTS_MAX {
+            self.windows(&tables, &own)
+        } else if undated > needed.len() / 2 {
+            // The query may stop before this day.
+            vec![Window { awaits_times: true, awaits_index: true, ..Window::new(hull, tables, self.memory_times, false) }]
+        } else {
+            self.cut_large_day(reader, day, tables).await?
+        };
+        self.left.extend(windows);
         Ok(())
+    }
+
+    /// If the next window stands for a whole day, puts the windows of that day in its place.
+    pub(super) async fn cut_next_day(&mut self, reader: &Reader) -> Result<(), QueryError> {
+        let Some(whole) = self.left.front().filter(|next| next.awaits_times).cloned() else { return Ok(()) };
+        let mut windows = self.cut_large_day(reader, whole.day(), whole.tables).await?;
+        if self.direction == Direction::Forward {
+            windows.reverse();
+        }
+        self.left.pop_front();
+        windows.into_iter().for_each(|window| self.left.push_front(window));
+        Ok(())
+    }
+
+    async fn cut_large_day(&mut self, reader: &Reader, day: Day, mut tables: TenantTables) -> Result<Vec<Window>, QueryError> {
+        self.read_times(reader, &mut tables).await?;
+        let spans = window::objects(&tables).filter_map(|object| Span::of(object));
+        let ranges = self.own_parts(borders::cut(day, spans, 0).into_iter().map(|window| window.range));
+        Ok(self.windows(&tables, &ranges).into_iter().map(|window| Window { awaits_index: true, ..window }).collect())
+    }
+
+    fn windows(&self, tables: &TenantTables, ranges: &[TimeRange]) -> Vec<Window> {
+        let split = ranges.iter().zip(window::split_tables(tables, ranges));
+        split.map(|(range, tables)| Window::new(*range, tables, self.memory_times, self.is_complete)).collect()
     }
 
     /// What this querier reads of `ranges`.
@@ -139,6 +162,7 @@ impl Batches {
             while let Some(opened) = opened.try_next().await? {
                 if let Opened::Unreadable(warning) = opened {
                     self.missing.push(warning);
+                    self.is_complete = false;
                 }
             }
             Arc::make_mut(table).objects.retain(|object| object.rows().is_some());
