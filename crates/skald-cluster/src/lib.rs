@@ -13,6 +13,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use tracing::warn;
 
+#[global_allocator]
+static ALLOCATOR: skald_node::Allocator = skald_node::Allocator;
+
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Cli {

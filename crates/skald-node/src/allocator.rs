@@ -1,18 +1,16 @@
-//! The global allocator.
+//! The global allocator of `skald` and the cluster programs.
 
 use std::alloc::{GlobalAlloc, Layout};
 use tikv_jemallocator::Jemalloc;
 
-/// Entries are allocated on push threads and freed on flush threads. jemalloc returns such memory to the system.
-#[global_allocator]
-static ALLOCATOR: Allocator = Allocator;
-
 /// Largest buffer that we zero by writing to it. Much of a larger one may never be touched.
 const WRITTEN_ZEROS_MAX: usize = 4 << 20;
 
+/// Entries are allocated on push threads and freed on flush threads. jemalloc returns such memory to the system.
+///
 /// jemalloc with our own zeroing. jemalloc would zero a buffer by returning its pages to the kernel, so every block read would fault them
 /// in again.
-struct Allocator;
+pub struct Allocator;
 
 #[allow(unsafe_code, reason = "an allocator cannot be written without it")]
 // SAFETY: every call goes to jemalloc with the caller's arguments, and zeros are written only within a block that was just allocated.

@@ -15,6 +15,7 @@ mod rules;
 mod serve;
 mod storage;
 
+pub use allocator::Allocator;
 pub use args::{FileArgs, ServeArgs, with_two_dashes};
 pub use check::Program;
 pub use cluster::{
