@@ -6,7 +6,7 @@ CARGO ?= cargo
 CLUSTER := --bin skald $(addprefix --bin skald-,distributor ingester querier compactor ruler)
 INSTALL_VICTORIA_LOGS := GOBIN=$(CURDIR)/.tools/bin go install github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs@v1.52.2
 
-.PHONY: help run run-agent cluster chaos ui check test sim break-rules kubernetes fuzz props bench bench-access bench-import bench-ui screenshots yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
+.PHONY: help run run-agent cluster chaos scale ui check test sim break-rules kubernetes fuzz props bench bench-access bench-import bench-ui screenshots yardstick docs proto deny package images chart helm-check helm-upgrades helm-e2e
 
 help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -36,6 +36,12 @@ chaos: ## Kill, freeze and partition a local cluster under load; fails if an ack
 	scripts/etcd.sh > /dev/null
 	$(CARGO) build --release $(CLUSTER) --bin $@
 	target/release/chaos --minutes $(or $(MINUTES),5) $(if $(SEED),--seed $(SEED)) $(if $(EARLIER),--earlier "$(EARLIER)")
+
+scale: ## Measure how a cluster shares its work, then run a week with the objects of 1 TB a day; fails if a ratio misses its bound (PARTS=a,b, MEGABYTES=n, HOURS=n, SEED=n, PROGRAMS=folder of built programs).
+	scripts/s3-server.sh > /dev/null
+	scripts/etcd.sh > /dev/null
+	$(CARGO) build --profile quick $(if $(PROGRAMS),,$(CLUSTER)) --bin $@
+	$(or $(CARGO_TARGET_DIR),target)/quick/scale $(if $(PARTS),--parts $(PARTS)) $(if $(MEGABYTES),--megabytes $(MEGABYTES)) $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(if $(PROGRAMS),--programs "$(PROGRAMS)")
 
 ui: ## Build the web page from ui/ into crates/skald-ui/dist, which is committed and embedded.
 	scripts/ui.sh build

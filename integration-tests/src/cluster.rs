@@ -86,9 +86,14 @@ impl Cluster {
         Some(Cluster { ingesters, distributors, queriers, rulers: Vec::new(), compactor, etcd, s3 })
     }
 
+    /// A further process that is not started yet, with `more` appended to its configuration.
+    pub fn process(&self, program: &'static str, number: usize, more: &str) -> Server {
+        member("127.0.0.1", (self.etcd.port(), self.s3.port()), program, number, more)
+    }
+
     /// Starts another ruler, with `more` appended to its configuration, and waits until it is ready.
     pub fn add_ruler(&mut self, more: &str) {
-        let mut ruler = member("127.0.0.1", (self.etcd.port(), self.s3.port()), "skald-ruler", self.rulers.len(), more).on_one_port();
+        let mut ruler = self.process("skald-ruler", self.rulers.len(), more).on_one_port();
         ruler.begin();
         ruler.wait_until_ready();
         self.rulers.push(ruler);

@@ -49,6 +49,8 @@ pub struct Exchange {
     pub method: String,
     /// Path with its query string.
     pub path: String,
+    /// Bytes of the request's body.
+    pub sent: usize,
     /// Bytes of the answer's body.
     pub received: usize,
 }
@@ -189,7 +191,7 @@ impl Shared {
         server.set_read_timeout(Some(HANG_MAX))?;
         server.write_all(with_close(&head).as_bytes())?;
         server.write_all(&body)?;
-        let exchange = Exchange { method, path, received: 0 };
+        let exchange = Exchange { method, path, sent: body.len(), received: 0 };
         match fault {
             Fault::FlipByte | Fault::EveryPutWins => self.pass_changed(fault, number, exchange, &mut server, &mut client),
             _ => self.pass(fault, exchange, &mut server, &mut client),

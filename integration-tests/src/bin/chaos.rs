@@ -1,13 +1,11 @@
 //! Injects faults into a local cluster under load: `make chaos`.
-#![allow(clippy::print_stdout, clippy::disallowed_methods, reason = "a command for people, with a thread that waits for signals")]
+#![allow(clippy::print_stdout, reason = "a command for people")]
 
 use clap::Parser;
-use integration_tests::{chaos, now_ns};
+use integration_tests::{catch_interrupt, chaos, now_ns};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Starts a cluster, pushes to it and asks it all the time, and meanwhile kills, freezes and cuts off its processes. Says what came of it, and fails when an acknowledged line is missing from an
 /// answer that does not say so, or comes twice.
@@ -33,22 +31,6 @@ struct Args {
     earlier: Option<PathBuf>,
 }
 
-/// Set on interrupt. The cluster's processes are stopped before this one exits.
-static INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-fn wait_for_signal() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(async {
-        let listen = |kind| signal(kind).expect("signals can be waited for");
-        let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt()), listen(SignalKind::terminate()));
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    });
-    INTERRUPTED.store(true, Ordering::Relaxed);
-}
-
 fn main() -> ExitCode {
     let args = Args::parse();
     let settings = chaos::Settings {
@@ -61,9 +43,8 @@ fn main() -> ExitCode {
             _ => chaos::Mode::Everything,
         },
         earlier: args.earlier,
-        interrupted: &INTERRUPTED,
+        interrupted: catch_interrupt(),
     };
-    std::thread::spawn(wait_for_signal);
     let Some(report) = chaos::run(settings) else { return ExitCode::FAILURE };
     print!("{report}");
     if report.broken.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -39,6 +39,7 @@ mod retention;
 mod route_table;
 mod rules;
 mod s3;
+mod scale;
 mod tail;
 mod traces;
 mod volume;

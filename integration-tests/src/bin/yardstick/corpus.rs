@@ -1,9 +1,9 @@
 //! The pushes of a trial. They have the lines of the fleet, or lines of real shape with fresh times: those of log files, whose numbers change
 //! now and then, and of services that write JSON and logfmt.
 
-use prost::Message;
+use integration_tests::protobuf::{encode, entry};
 use skald_model::Day;
-use skald_proto::loki::v1::{Entry, LabelPair, PushRequest, Stream, Timestamp};
+use skald_proto::loki::v1::Entry;
 use skald_testkit::fleet;
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -188,22 +188,6 @@ fn push(apps: &[App], streams: BTreeMap<(usize, u64), Vec<Entry>>) -> Result<Vec
         (labels, entries)
     };
     encode(streams.into_iter().map(stream))
-}
-
-/// The body of a push of entries by their labels.
-fn encode(streams: impl IntoIterator<Item = (String, Vec<Entry>)>) -> Result<Vec<u8>, snap::Error> {
-    let stream = |(labels, entries): (String, Vec<Entry>)| Stream { labels: labels.into(), entries, hash: 0 };
-    let request = PushRequest { streams: streams.into_iter().map(stream).collect(), ..PushRequest::default() };
-    snap::raw::Encoder::new().compress_vec(&request.encode_to_vec())
-}
-
-fn entry(at: i64, line: &str, metadata: impl IntoIterator<Item = (&'static str, String)>) -> Entry {
-    Entry {
-        timestamp: Some(Timestamp { seconds: at / 1_000_000_000, nanos: (at % 1_000_000_000) as i32 }),
-        line: line.to_owned().into(),
-        structured_metadata: metadata.into_iter().map(|(name, value)| LabelPair { name: name.into(), value: value.into() }).collect(),
-        parsed: Vec::new(),
-    }
 }
 
 /// Numbers that are the same in every run.

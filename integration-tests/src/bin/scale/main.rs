@@ -1,0 +1,87 @@
+//! Measures whether a cluster scales: `make scale`.
+#![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a command for people, on real processes")]
+
+mod days;
+mod ratios;
+mod report;
+
+use clap::{Parser, ValueEnum, value_parser};
+use integration_tests::catch_interrupt;
+use report::Report;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// Prints how a cluster shares its work, in CPU seconds, bytes and counts. Fails if an answer is wrong or a figure misses its bound.
+#[derive(Debug, Parser)]
+struct Args {
+    /// What to measure, with commas between. The default is all.
+    #[arg(long, value_delimiter = ',')]
+    parts: Vec<Part>,
+    /// Decides the fleet's messages, fields and values.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Logs for each cluster of real processes. With fewer than the default, fixed costs may exceed the bounds.
+    #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=10_000))]
+    megabytes: u64,
+    /// Folder with the programs of those clusters. The default is this program's.
+    #[arg(long)]
+    programs: Option<PathBuf>,
+    /// Length of the part `days`.
+    #[arg(long, default_value_t = 7 * 24, value_parser = value_parser!(u32).range(1..=720))]
+    hours: u32,
+    /// Sets of three ingesters in the part `days`. Six make the objects of 1 TB a day.
+    #[arg(long, default_value_t = 6, value_parser = value_parser!(u32).range(1..=60))]
+    sets: u32,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Part {
+    /// What ingesters send for a query.
+    Unflushed,
+    /// Two compactors against one, and the shares of three queriers.
+    Sharing,
+    /// Merging and placement with 30 ingesters.
+    Ingesters,
+    /// The costs of a GB, and many small objects against few large ones.
+    Objects,
+    /// A count after each zone has missed some pushes.
+    Restart,
+    /// Pushes, merges and dashboards at once, on a simulated clock.
+    Days,
+}
+
+fn main() -> ExitCode {
+    let mut report = Report::default();
+    let ran = run(&Args::parse(), &mut report).inspect_err(|error| eprintln!("scale: {error}"));
+    print!("{report}");
+    if ran.is_ok() && report.is_within_bounds() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn run(args: &Args, report: &mut Report) -> Result<()> {
+    let corpus = LazyLock::new(|| ratios::Corpus::new(args.seed, args.megabytes));
+    let trial = || ratios::Trial { corpus: &corpus, programs: args.programs.as_deref() };
+    let parts = if args.parts.is_empty() { Part::value_variants() } else { &args.parts };
+    for part in parts {
+        check_interrupt()?;
+        println!("== {part:?}");
+        match part {
+            Part::Unflushed => ratios::unflushed(trial(), report)?,
+            Part::Sharing => ratios::sharing(trial(), report)?,
+            Part::Ingesters => ratios::ingesters(trial(), report)?,
+            Part::Objects => ratios::objects(trial(), report)?,
+            Part::Restart => ratios::restart(trial(), report)?,
+            Part::Days => days::run(args.seed, args.sets, args.hours, report)?,
+        }
+    }
+    Ok(())
+}
+
+/// Fails after Ctrl-C, so that servers and folders are dropped.
+fn check_interrupt() -> Result<()> {
+    static INTERRUPTED: LazyLock<&AtomicBool> = LazyLock::new(catch_interrupt);
+    if INTERRUPTED.load(Ordering::Relaxed) { Err("interrupted".into()) } else { Ok(()) }
+}

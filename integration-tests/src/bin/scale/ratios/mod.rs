@@ -1,0 +1,180 @@
+//! Ratios of clusters of real processes, with etcd and an S3 server. Each gets the same hour of logs. Where that must make many objects,
+//! their sizes are scaled down.
+
+mod corpus;
+mod question;
+mod site;
+
+pub use corpus::Corpus;
+
+use crate::{Report, Result};
+use integration_tests::{Cluster, Exchange, Server, ThreadTimes, memory_mib, until};
+use question::Question;
+use site::{Route, Site, cpu, total, wait};
+use std::path::Path;
+
+/// The default sizes of a generation and of a merged object.
+const GENERATION: u64 = 128 << 20;
+const MERGED: u64 = 64 << 20;
+/// With objects so many times smaller, the hour has six windows with several objects each.
+const SCALE: u64 = 64;
+/// No generation is sealed before the flush.
+const WHOLE_HOUR: u64 = 1 << 30;
+
+#[derive(Clone, Copy)]
+pub struct Trial<'a> {
+    pub corpus: &'a Corpus,
+    pub programs: Option<&'a Path>,
+}
+
+/// What a new querier knows after a count.
+struct Counted {
+    /// The query's peak.
+    memory: f64,
+    stored_bytes: f64,
+}
+
+pub fn unflushed(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let corpus = trial.corpus;
+    let site = Site::start(trial, 12, WHOLE_HOUR)?;
+    site.push(&corpus.pushes)?;
+    for (question, bound) in [(corpus.last_lines(), 0.02), (corpus.id(), 0.02), (corpus.count(), 0.1)] {
+        let before = site.ingester_bytes();
+        site.with_queriers(1, Route::Direct, |queriers| question.ask(&queriers[0]))?;
+        let moved = site.ingester_bytes() - before;
+        report.check(&format!("bytes from 12 ingesters ÷ unflushed bytes: {}", question.name), moved / corpus.bytes, bound);
+    }
+    Ok(())
+}
+
+pub fn sharing(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let merged_by = |compactors| -> Result<_> {
+        let site = Site::start(trial, 3, GENERATION / SCALE)?;
+        site.load()?;
+        let (_, seconds) = site.merge(compactors, MERGED / SCALE, Route::Direct)?;
+        count(&site, trial.corpus)?;
+        Ok((site, seconds))
+    };
+    let (_, alone) = merged_by(1)?;
+    let (site, busier) = merged_by(2)?;
+    report.check("CPU of the busier of two compactors ÷ one's", busier / alone, 0.6);
+    let questions = trial.corpus.shared();
+    site.with_queriers(3, Route::Direct, |queriers| {
+        for question in &questions {
+            let seconds = seconds_for(question, queriers)?;
+            println!("{}: {seconds:.3?} CPU seconds", question.name);
+            let share = seconds[0] / seconds.iter().sum::<f64>();
+            report.check(&format!("CPU of the asked querier ÷ that of all three: {}", question.name), share, 0.5);
+        }
+        Ok(())
+    })
+}
+
+pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let mut site = Site::start(trial, 30, GENERATION / SCALE)?;
+    site.load()?;
+    site.merge(1, MERGED / SCALE, Route::Counted)?;
+    let exchanges = site.proxy.take_exchanges();
+    let stored = count(&site, trial.corpus)?.stored_bytes;
+    report.check("merging for 30 ingesters: bytes written ÷ final bytes", written(&exchanges, "/merged/") / stored, 1.2);
+    let read = read(&exchanges, "/incoming/") + read(&exchanges, "/merged/");
+    report.check("merging for 30 ingesters: bytes read ÷ final bytes", read / stored, 4.0);
+
+    // Twice the mean rate of 1 TB a day.
+    site.start_distributor(&[("limits_config.ingestion_rate_mb", &24)])?;
+    let appended = || site.cluster.ingesters.iter().map(|ingester| ingester.metric("skald_ingester_appended_bytes_total"));
+    let before: Vec<f64> = appended().collect();
+    site.push(&trial.corpus.pushes[trial.corpus.pushes.len() * 9 / 10..])?;
+    let taken: Vec<f64> = appended().zip(before).map(|(now, before)| now - before).filter(|bytes| *bytes > 0.0).collect();
+    let mean = taken.iter().sum::<f64>() / taken.len() as f64;
+    let name = format!("bytes of the busiest ingester ÷ the mean of the tenant's {}", taken.len());
+    report.check(&name, taken.into_iter().fold(0.0, f64::max) / mean, 1.25);
+    Ok(())
+}
+
+pub fn objects(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let of_one = large_objects(trial, report)?.memory;
+    let site = Site::start(trial, 12, 128 << 10)?;
+    site.load()?;
+    site.seal()?;
+    let uploads = site.uploads();
+    report.check(&format!("a count's memory: {uploads} uploads ÷ one of each zone"), count(&site, trial.corpus)?.memory / of_one, 3.0);
+    let (compactors, _) = site.merge(1, 160 << 10, Route::Counted)?;
+    let exchanges = site.proxy.take_exchanges();
+    let merged = count(&site, trial.corpus)?;
+    report.check("the same after merging them", merged.memory / of_one, 3.0);
+    let chain = read(&exchanges, "chain/") + written(&exchanges, "chain/");
+    report.check("merging them: bytes of the hash chain moved ÷ final bytes", chain / merged.stored_bytes, 0.3);
+    report.note("merging them: the compactor's peak memory, MiB", peak_mib(&compactors[0]));
+    Ok(())
+}
+
+/// Notes the costs of objects of their real size. Returns a count from before the merge.
+fn large_objects(trial: Trial<'_>, report: &mut Report) -> Result<Counted> {
+    let corpus = trial.corpus;
+    let gigabytes = corpus.bytes / 1e9;
+    let site = Site::start(trial, 3, WHOLE_HOUR)?;
+    site.load()?;
+    report.note("CPU seconds for a GB: the distributor", cpu(&site.cluster.distributors[0]) / gigabytes);
+    report.note("CPU seconds for a GB: all ingesters", site.cluster.ingesters.iter().map(cpu).sum::<f64>() / gigabytes);
+    let unmerged = count(&site, corpus)?;
+    let (compactors, seconds) = site.merge(1, MERGED, Route::Direct)?;
+    report.note("CPU seconds for a GB: the compactor", seconds / gigabytes);
+    let seconds = site.with_queriers(1, Route::Direct, |queriers| seconds_for(&corpus.scan(), queriers))?;
+    report.note("CPU seconds for a GB: a regular expression on every line", seconds[0] / gigabytes);
+    report.note("uploaded ÷ pushed bytes", unmerged.stored_bytes / corpus.bytes);
+    report.note("merged ÷ pushed bytes", count(&site, corpus)?.stored_bytes / corpus.bytes);
+    report.note("merging one upload of each zone: the compactor's peak memory, MiB", peak_mib(&compactors[0]));
+    Ok(unmerged)
+}
+
+pub fn restart(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let mut site = Site::start(trial, 3, GENERATION)?;
+    let pushes = &trial.corpus.pushes;
+    let quarters: Vec<_> = pushes.chunks(pushes.len().div_ceil(4)).collect();
+    for (zone, quarter) in quarters[..3].iter().enumerate() {
+        let (seen, missed) = quarter.split_at(quarter.len() * 9 / 10);
+        site.push(seen)?;
+        site.cluster.ingesters[zone].terminate();
+        wait("the ingester is away", || Ok(Cluster::active(&site.cluster.distributors[0]).len() == 2))?;
+        site.push(missed)?;
+        site.cluster.ingesters[zone].restart();
+        site.cluster.wait_until_whole();
+    }
+    site.push(quarters[3])?;
+    site.upload()?;
+    site.with_queriers(1, Route::Counted, |queriers| {
+        trial.corpus.count().ask(&queriers[0])?;
+        let stored = total(queriers, "skald_store_object_bytes");
+        report.check("a count after a rolling restart: bytes read ÷ stored", read(&site.proxy.take_exchanges(), "/") / stored, 0.3);
+        Ok(())
+    })
+}
+
+fn count(site: &Site<'_>, corpus: &Corpus) -> Result<Counted> {
+    site.with_queriers(1, Route::Direct, |queriers| {
+        corpus.count().ask(&queriers[0])?;
+        let memory = until("the query is logged", || queriers[0].log().split_once("memory_peak=")?.1.split_once(' ')?.0.parse().ok());
+        Ok(Counted { memory, stored_bytes: total(queriers, "skald_store_object_bytes") })
+    })
+}
+
+/// Asks the first querier, and returns the CPU seconds of each.
+fn seconds_for(question: &Question, queriers: &[Server]) -> Result<Vec<f64>> {
+    let times = || queriers.iter().map(|querier| ThreadTimes::of(querier.pid()));
+    let before: Vec<ThreadTimes> = times().collect();
+    question.ask(&queriers[0])?;
+    Ok(times().zip(&before).map(|(now, before)| now.seconds_since(before)).collect())
+}
+
+fn peak_mib(server: &Server) -> f64 {
+    memory_mib(server.pid(), "VmHWM").expect("it runs") as f64
+}
+
+fn read(exchanges: &[Exchange], folder: &str) -> f64 {
+    exchanges.iter().filter(|exchange| exchange.reads(folder)).map(|exchange| exchange.received as f64).sum()
+}
+
+fn written(exchanges: &[Exchange], folder: &str) -> f64 {
+    exchanges.iter().filter(|exchange| exchange.path.contains(folder)).map(|exchange| exchange.sent as f64).sum()
+}

@@ -1,0 +1,209 @@
+//! A cluster in three zones whose queriers and compactors are started for one measurement each.
+
+use super::Trial;
+use crate::{Result, check_interrupt};
+use integration_tests::{Cluster, FaultProxy, GENEROUS, Server, Wires, cpu_seconds};
+use std::time::{Duration, Instant};
+
+/// Compactors that have published nothing in so many runs have nothing left.
+const QUIET_RUNS: u32 = 4;
+const RUN: Duration = Duration::from_secs(2);
+const PATIENCE: Duration = Duration::from_secs(1800);
+const MIB: u64 = 1 << 20;
+
+/// Keys of the configuration, with their values.
+type Settings<'a> = [(&'a str, &'a dyn ToString)];
+
+pub struct Site<'a> {
+    trial: Trial<'a>,
+    pub cluster: Cluster,
+    /// Before the ingesters.
+    wires: Wires,
+    /// Before the bucket, for the processes whose requests are counted. It costs them a connection for each.
+    pub proxy: FaultProxy,
+    generation_bytes: u64,
+}
+
+/// How a process reaches the bucket.
+#[derive(Clone, Copy)]
+pub enum Route {
+    Direct,
+    Counted,
+}
+
+impl<'a> Site<'a> {
+    /// Starts a distributor and ingesters that flush after `generation_bytes`.
+    pub fn start(trial: Trial<'a>, ingesters: usize, generation_bytes: u64) -> Result<Self> {
+        let cluster = Cluster::prepared(|server| server, "").ok_or("there is no etcd: see scripts/etcd.sh")?;
+        let proxy = FaultProxy::start(&cluster.s3.endpoint());
+        let mut site = Site { trial, cluster, wires: Wires::default(), proxy, generation_bytes };
+        let settings: &Settings<'_> = &[
+            ("ring.instance_addr", &Wires::HOST),
+            ("ingester.generation.target_size", &generation_bytes),
+            ("ingester.generation.max_sealed", &64),
+            ("storage.upload_target_size", &(generation_bytes / 16).max(64 << 10)),
+            ("storage.upload_max_delay", &"15m"),
+        ];
+        site.cluster.ingesters = site.start_processes("skald-ingester", ingesters, Route::Direct, settings)?;
+        site.cluster.ingesters.iter().for_each(|ingester| site.wires.lay(ingester.grpc_port()));
+        site.start_distributor(&[])?;
+        Ok(site)
+    }
+
+    /// Replaces the distributor.
+    pub fn start_distributor(&mut self, settings: &Settings<'_>) -> Result<()> {
+        stop(std::mem::take(&mut self.cluster.distributors));
+        self.cluster.distributors = self.start_processes("skald-distributor", 1, Route::Direct, settings)?;
+        self.cluster.wait_until_whole();
+        Ok(())
+    }
+
+    /// Pushes and uploads the corpus.
+    pub fn load(&self) -> Result<()> {
+        self.push(&self.trial.corpus.pushes)?;
+        self.upload()
+    }
+
+    /// Returns when the slowest replicas have the entries too.
+    pub fn push(&self, bodies: &[Vec<u8>]) -> Result<()> {
+        let distributor = &self.cluster.distributors[0];
+        let headers = [("content-type", "application/x-protobuf")];
+        for body in bodies {
+            wait("a push is taken", || match distributor.post("/loki/api/v1/push", &headers, body) {
+                answer if matches!(answer.status, 204 | 503) => Ok(answer.status == 204),
+                answer => Err(format!("a push is refused: {}", answer.text()).into()),
+            })?;
+        }
+        let mut calls = 0.0;
+        wait("all replicas answer", || Ok(std::mem::replace(&mut calls, distributor.metric("skald_replica_calls_total")) == calls))
+    }
+
+    pub fn upload(&self) -> Result<()> {
+        self.cluster.ingesters.iter().for_each(Server::flush);
+        wait("all is uploaded", || Ok(total(&self.cluster.ingesters, "skald_store_upload_queue_objects") == 0.0))
+    }
+
+    pub fn uploads(&self) -> f64 {
+        total(&self.cluster.ingesters, "skald_store_uploads_total")
+    }
+
+    /// To and from all ingesters so far.
+    pub fn ingester_bytes(&self) -> f64 {
+        self.cluster.ingesters.iter().map(|ingester| self.wires.bytes(ingester.grpc_port())).sum::<u64>() as f64
+    }
+
+    /// Gives `measure` new queriers, whose caches are empty.
+    pub fn with_queriers<T>(&self, count: usize, route: Route, measure: impl FnOnce(&[Server]) -> Result<T>) -> Result<T> {
+        let window_bytes = (self.generation_bytes / 8).min(16 * MIB);
+        let queriers = self.start_processes("skald-querier", count, route, &[("querier.fragment_min_size", &window_bytes)])?;
+        // They announce themselves to each other after they are ready.
+        std::thread::sleep(Duration::from_secs(count as u64 - 1));
+        self.proxy.take_exchanges();
+        let measured = measure(&queriers);
+        stop(queriers);
+        measured
+    }
+
+    /// What a compactor does with uploads while they wait for their copies.
+    pub fn seal(&self) -> Result<()> {
+        let settings: &Settings<'_> = &[("compactor.compaction_interval", &format!("{RUN:?}")), ("storage.upload_max_delay", &"7d")];
+        let compactors = self.start_processes("skald-compactor", 1, Route::Direct, settings)?;
+        let uploads = self.uploads();
+        wait("all uploads are sealed", || Ok(total(&compactors, "skald_compactor_sealed_objects_total") >= uploads))?;
+        stop(compactors);
+        Ok(())
+    }
+
+    /// Merges all uploads into objects of `target` bytes. Returns the compactors, and the CPU seconds that the busiest took.
+    pub fn merge(&self, count: usize, target: u64, route: Route) -> Result<(Vec<Server>, f64)> {
+        // No key names the target. It follows the memory limit, which the budgets of the other roles must fit.
+        let settings: &Settings<'_> = &[
+            ("memory_limit", &(32 * target)),
+            ("compactor.compaction_interval", &format!("{RUN:?}")),
+            ("distributor.max_recv_msg_size", &"1KB"),
+            ("distributor.max_decompressed_size", &"1KB"),
+            ("distributor.max_inflight_bytes", &MIB),
+            ("ingester.memory_budget", &MIB),
+            ("querier.memory_budget", &MIB),
+            ("querier.query_memory_budget", &MIB),
+        ];
+        let uploads = self.uploads();
+        self.proxy.take_exchanges();
+        let compactors = self.start_processes("skald-compactor", count, route, settings)?;
+        let (mut merged, mut changed, mut seconds) = (0.0, Instant::now(), 0.0);
+        wait("all uploads are merged", || {
+            if std::mem::replace(&mut merged, total(&compactors, "skald_compactor_merged_objects_total")) != merged {
+                changed = Instant::now();
+                seconds = compactors.iter().map(cpu).fold(0.0, f64::max);
+            }
+            let is_quiet = merged >= uploads && changed.elapsed() > QUIET_RUNS * RUN;
+            Ok(is_quiet && total(&compactors, "skald_compactor_merge_backlog_objects") == 0.0)
+        })?;
+        Ok((compactors, seconds))
+    }
+
+    fn start_processes(&self, program: &'static str, count: usize, route: Route, settings: &Settings<'_>) -> Result<Vec<Server>> {
+        check_interrupt()?;
+        let executable = self.trial.programs.map(|folder| folder.join(program));
+        if let Some(missing) = executable.as_ref().filter(|path| !path.is_file()) {
+            return Err(format!("there is no program {}", missing.display()).into());
+        }
+        let endpoint = match route {
+            Route::Direct => self.cluster.s3.endpoint(),
+            Route::Counted => self.proxy.endpoint(),
+        };
+        let mut servers = Vec::new();
+        for number in 0..count {
+            let common: &Settings<'_> = &[
+                ("auth_enabled", &false),
+                ("memory_limit", &"8GB"),
+                ("server.cpu_threads", &2),
+                ("ring.instance_availability_zone", &format!("zone-{}", number % 3)),
+                ("storage.s3.endpoint", &endpoint),
+                ("storage.metadata_service", &false),
+                ("storage.cache_size", &0),
+            ];
+            let mut server = self.cluster.process(program, number, GENEROUS).on_one_port();
+            for (key, value) in common.iter().chain(settings) {
+                server = server.variable(&format!("SKALD_{}", key.to_uppercase().replace('.', "__")), &value.to_string());
+            }
+            if let Some(executable) = &executable {
+                server = server.built_at(executable);
+            }
+            server.begin();
+            servers.push(server);
+        }
+        servers.iter().for_each(Server::wait_until_ready);
+        Ok(servers)
+    }
+}
+
+pub fn total(servers: &[Server], metric: &str) -> f64 {
+    servers.iter().map(|server| server.metric(metric)).sum()
+}
+
+pub fn cpu(server: &Server) -> f64 {
+    cpu_seconds(server.pid()).expect("it runs")
+}
+
+/// A killed process would stay in etcd for a while, and be given work.
+fn stop(servers: Vec<Server>) {
+    for mut server in servers {
+        if server.is_running() {
+            server.terminate();
+        }
+    }
+}
+
+/// Asks seldom, since the answers count towards the CPU seconds.
+pub fn wait(what: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
+    let begun = Instant::now();
+    while begun.elapsed() < PATIENCE {
+        check_interrupt()?;
+        if is_done()? {
+            return Ok(());
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+    Err(format!("gave up waiting until {what}").into())
+}
