@@ -130,10 +130,10 @@ impl MinuteTallies {
         })
     }
 
-    /// The times of `hour` whose entries are not `known`.
-    fn unknown_of(&self, hour: TimeRange, known: &FxHashSet<u128>) -> Vec<TimeRange> {
-        let mut unknown = vec![TimeRange { end: self.start, ..hour }];
-        unknown.extend(self.keys().filter(|(_, key)| !known.contains(key)).map(|(minute, _)| minute));
+    /// The times in the `rest` of the hour whose entries are not `known`.
+    fn unknown_of(&self, rest: TimeRange, known: &FxHashSet<u128>) -> Vec<TimeRange> {
+        let mut unknown = vec![TimeRange { end: self.start, ..rest }];
+        unknown.extend(self.keys().filter(|(_, key)| !known.contains(key)).map(|(minute, _)| minute.intersection(rest)));
         unknown.retain(|times| !times.is_empty());
         unknown
     }
@@ -184,7 +184,7 @@ impl Copies {
                 let until = of_hour.iter().filter(|tally| known.contains(&tally.sum)).map(|tally| tally.until).max();
                 let rest = TimeRange { start: until.unwrap_or(of_hour[0].hour.start), end: of_hour[0].hour.end };
                 let minutes = partly_known.get(&(of_hour[0].stream, of_hour[0].hour));
-                match minutes.filter(|_| until.is_none()) {
+                match minutes {
                     Some(minutes) => own.extend(minutes.unknown_of(rest, known)),
                     None if rest.is_empty() => {}
                     None => own.push(rest),

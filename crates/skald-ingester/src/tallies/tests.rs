@@ -84,6 +84,12 @@ fn with_tallies_of_minutes_a_missed_push_costs_its_minute() {
 }
 
 #[test]
+fn minutes_are_compared_also_among_the_latest_pushes() {
+    let replicas = [Replica::with(&[&[63], &[64]]), Replica::with(&[&[61], &[62], &[63], &[64]])];
+    assert_eq!(read_by_minute(&replicas, TimeRange::ALL, LAG, Some(0)), [vec![63, 64], vec![61, 62]]);
+}
+
+#[test]
 fn a_book_is_emptied_by_age_and_by_size() {
     let old = Replica::with(&[&[1]]);
     old.book.sweep(KEPT);

@@ -24,7 +24,8 @@ pub(super) fn worth_comparing(all: Vec<&Tallies>, range: TimeRange) -> Option<Ti
                 differing.insert(hour);
             }
         }
-        sums.extend(tallies.list.iter().map(|tally| tally.sum));
+        // Before its first push, every hour has the sum 0. That shows nothing in common.
+        sums.extend(tallies.list.iter().map(|tally| tally.sum).filter(|sum| *sum != 0));
     }
     let chunks = all.iter().flat_map(|tallies| &tallies.withheld);
     let chunks: Vec<_> = chunks.filter(|chunk| differing.contains(&(chunk.id.stream, Tally::hour_of(chunk.times.1)))).collect();
@@ -32,4 +33,26 @@ pub(super) fn worth_comparing(all: Vec<&Tallies>, range: TimeRange) -> Option<Ti
     let times = times.intersection(range);
     let is_long = times.start.plus(MinuteTallies::MINUTE) < times.end;
     (is_long && chunks.len() * DIFFERING_SHARE >= withheld).then_some(times.start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use skald_model::{Generation, GenerationPart};
+    use skald_rpc::{ChunkId, WithheldChunk};
+
+    /// The total of an hour, and its sum before the latest push.
+    fn tallies(total: u128, before: u128) -> Tallies {
+        let hour = Tally::hour_of(Timestamp(0));
+        let list = [(hour.end, total), (Timestamp(1), before)].map(|(until, sum)| Tally { stream: 1, hour, until, sum });
+        let generation = GenerationPart { generation: Generation(0), part: 0 };
+        let chunk = WithheldChunk { generation, id: ChunkId { stream: 1, rows: total }, times: (hour.start, hour.last()) };
+        Tallies { since: Generation(0), list: list.into(), withheld: vec![chunk], minutes: Vec::new() }
+    }
+
+    #[test]
+    fn replicas_that_agree_only_on_an_empty_hour_are_compared_by_minute() {
+        let compared = |before| worth_comparing(vec![&tallies(8, before), &tallies(9, before)], TimeRange::ALL);
+        assert_eq!([0, 7].map(compared), [Some(Timestamp(0)), None]);
+    }
 }
