@@ -12,7 +12,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tracing::{debug, info, warn};
 
 /// Pauses between attempts to reach etcd.
@@ -30,6 +30,8 @@ struct Shared {
     state: Mutex<State>,
     /// The current view.
     view: watch::Sender<Arc<View>>,
+    /// Unlike `view`, it wakes the futures of one task in a fixed order, so that a simulation can be replayed.
+    view_changed: Notify,
     /// Signalled on every record change.
     heard: watch::Sender<()>,
     /// Held while rereading all records to catch up, so that concurrent callers can share a read.
@@ -113,6 +115,7 @@ impl Ring {
             seams,
             state: Mutex::default(),
             view: watch::Sender::new(Arc::new(View { is_contested: true, ..View::new(0, 1, Vec::new()) })),
+            view_changed: Notify::new(),
             heard: watch::Sender::new(()),
             catching_up: tokio::sync::Mutex::new(()),
             caught_up: AtomicU64::new(0),
@@ -128,9 +131,14 @@ impl Ring {
 
     /// Waits for a view other than `seen` and returns it.
     pub async fn changed(&self, seen: &Arc<View>) -> Arc<View> {
-        let mut views = self.views();
-        let changed = views.wait_for(|view| !Arc::ptr_eq(view, seen)).await;
-        changed.map_or_else(|_| seen.clone(), |view| view.clone())
+        loop {
+            let changed = self.0.view_changed.notified();
+            let view = self.view();
+            if !Arc::ptr_eq(&view, seen) {
+                return view;
+            }
+            changed.await;
+        }
     }
 
     /// Returns a view numbered at least `number`, which another process has reported. Reads the ring if ours is older.
@@ -421,7 +429,7 @@ impl Ring {
         let is_alive = |member: &Member| known.revision == 0 || known.is_alive(&member.id);
         let is_contested = view.number == 0 || (known.revision > 0 && !known.includes(view.name())) || known.is_disputed();
         let view = View { is_contested, has_unannounced: known.has_unannounced(), ..view.with_alive(is_alive) };
-        self.0.view.send_if_modified(|current| {
+        let is_new = self.0.view.send_if_modified(|current| {
             let is_other = **current != view;
             if is_other {
                 if is_contested && !current.is_contested {
@@ -433,6 +441,9 @@ impl Ring {
             }
             is_other
         });
+        if is_new {
+            self.0.view_changed.notify_waiters();
+        }
         self.0.heard.send_replace(());
     }
 }

@@ -4,12 +4,16 @@ use futures::future::{AbortHandle, Abortable, BoxFuture};
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use skald_model::seam::{Job, Spawner};
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 
 /// The tasks of one process of several that a [`SimSpawner`] drives: they can be killed, and paused, together.
+///
+/// Those that one of them wakes go on in the order in which they were spawned. Tokio's `watch` wakes its receivers in a random order that
+/// no seed decides.
 pub struct SimProcess {
     spawner: Arc<SimSpawner>,
     shared: Arc<Shared>,
@@ -19,6 +23,9 @@ pub struct SimProcess {
 struct Shared {
     is_paused: AtomicBool,
     tasks: Mutex<Vec<(AbortHandle, Arc<AtomicWaker>)>>,
+    spawned: AtomicU64,
+    /// While a task is polled, those that it has woken, by number.
+    woken: Mutex<Option<BTreeMap<u64, Arc<AtomicWaker>>>>,
 }
 
 impl SimProcess {
@@ -46,7 +53,8 @@ impl Spawner for SimProcess {
         let mut tasks = self.shared.tasks.lock();
         tasks.retain(|(task, waker)| !task.is_aborted() && Arc::strong_count(waker) > 1);
         tasks.push((handle, waker.clone()));
-        let task = Pausable { task, shared: self.shared.clone(), waker };
+        let number = self.shared.spawned.fetch_add(1, Ordering::Relaxed);
+        let task = Pausable { task, waker: Arc::new(TaskWaker { number, shared: self.shared.clone(), outer: waker }) };
         self.spawner.spawn(name, Box::pin(Abortable::new(task, registration).map(|_| ())));
     }
 
@@ -68,16 +76,38 @@ impl Spawner for SimProcess {
 /// A task that does not advance while its process is paused.
 struct Pausable {
     task: BoxFuture<'static, ()>,
-    shared: Arc<Shared>,
-    waker: Arc<AtomicWaker>,
+    waker: Arc<TaskWaker>,
 }
 
 impl Future for Pausable {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        self.waker.register(context.waker());
-        if self.shared.is_paused.load(Ordering::Relaxed) { Poll::Pending } else { self.task.as_mut().poll(context) }
+        let Pausable { task, waker } = &mut *self;
+        waker.outer.register(context.waker());
+        if waker.shared.is_paused.load(Ordering::Relaxed) {
+            return Poll::Pending;
+        }
+        *waker.shared.woken.lock() = Some(BTreeMap::new());
+        let polled = task.as_mut().poll(&mut Context::from_waker(&Waker::from(waker.clone())));
+        let woken = waker.shared.woken.lock().take();
+        woken.unwrap_or_default().values().for_each(|outer| outer.wake());
+        polled
+    }
+}
+
+struct TaskWaker {
+    number: u64,
+    shared: Arc<Shared>,
+    outer: Arc<AtomicWaker>,
+}
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<Self>) {
+        match &mut *self.shared.woken.lock() {
+            Some(woken) => _ = woken.insert(self.number, self.outer.clone()),
+            None => self.outer.wake(),
+        }
     }
 }
 
@@ -85,6 +115,26 @@ impl Future for Pausable {
 mod tests {
     use super::*;
     use std::sync::atomic::AtomicUsize;
+
+    #[test]
+    fn the_receivers_of_a_watch_go_on_in_the_order_of_their_tasks() {
+        let spawner = SimSpawner::new();
+        let process = SimProcess::new(spawner.clone());
+        let sender = tokio::sync::watch::Sender::new(());
+        let order = Arc::new(Mutex::new(Vec::new()));
+        for number in 0..20 {
+            let mut receiver = sender.subscribe();
+            let order = order.clone();
+            let task = async move {
+                receiver.changed().await.expect("it has sent");
+                order.lock().push(number);
+            };
+            process.spawn("receives", task.boxed());
+        }
+        process.spawn("sends", async move { sender.send_replace(()) }.boxed());
+        spawner.run_until_idle();
+        assert_eq!(*order.lock(), Vec::from_iter(0..20));
+    }
 
     #[test]
     fn tasks_stand_still_while_paused_and_end_when_killed() {
