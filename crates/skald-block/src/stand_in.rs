@@ -67,11 +67,9 @@ impl<'a> StandIns<'a> {
 
     fn row(self, row: usize) -> Omitted {
         let mut reader = Reader::new(self.omitted.value(row), ObjectSection::Digests, 0);
-        Omitted {
-            hash: reader.array().map_or(0, u128::from_le_bytes),
-            line_bytes: reader.varint().unwrap_or(0),
-            metadata_volume: reader.varint().unwrap_or(0),
-        }
+        // Sizes are added up unchecked.
+        let size = |reader: &mut Reader<'_>| reader.varint().unwrap_or(0).min(u32::MAX.into());
+        Omitted { hash: reader.array().map_or(0, u128::from_le_bytes), line_bytes: size(&mut reader), metadata_volume: size(&mut reader) }
     }
 }
 

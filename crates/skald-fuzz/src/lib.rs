@@ -13,9 +13,11 @@ mod frame;
 mod index;
 mod lines;
 mod logql;
+mod minutes;
 mod object;
 mod pipeline;
 mod push;
+mod stand_in;
 mod store;
 mod wal;
 
@@ -51,6 +53,8 @@ pub const TARGETS: &[Target] = &[
     lines::PATTERN,
     object::OBJECT,
     object::PART,
+    minutes::MINUTES,
+    stand_in::STAND_IN,
     columnar::LINES,
     columnar::FRAME,
     index::FILE,

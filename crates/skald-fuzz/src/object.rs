@@ -116,7 +116,7 @@ pub(crate) fn page<'a>(object: &'a [u8], extent: &Extent) -> &'a [u8] {
 }
 
 /// Opens whatever can be opened, in every way, and checks what it holds.
-fn open_everything(object: &Bytes) {
+pub(crate) fn open_everything(object: &Bytes) {
     verify_object(object);
     let Ok((trailer, footer)) = footer(object) else { return };
     let raw: usize = [Section::Info, Section::Directory].map(|section| trailer.section(section).raw_len as usize).iter().sum();
@@ -131,6 +131,7 @@ fn open_everything(object: &Bytes) {
         assert_eq!(digests.len(), footer.stream_count as usize);
         assert!(digests.heap_bytes() <= 64 * extent.raw_len as usize + 4096);
     }
+    ask_minutes(&footer);
     ask_filters(object, &footer);
     open_blocks(object, &footer);
 }
@@ -144,6 +145,19 @@ fn ask_streams(footer: &Footer, streams: &StreamTable) {
     }
     for name in streams.names() {
         streams.values(name).for_each(|(value, found)| assert_eq!(streams.streams_with(name, value), found));
+    }
+}
+
+/// The minutes of a stream have each of its rows once.
+fn ask_minutes(footer: &Footer) {
+    let Some(minutes) = &footer.minutes else { return };
+    for stream in 0..footer.stream_count {
+        let mut rows = 0;
+        for digest in minutes.of(stream) {
+            assert_eq!(digest.rows.start, rows);
+            rows += digest.count();
+        }
+        assert_eq!(rows, footer.runs_of(stream).map(|(_, run)| u64::from(run.rows)).sum::<u64>());
     }
 }
 
@@ -201,7 +215,7 @@ fn open_blocks(object: &Bytes, footer: &Footer) {
 }
 
 /// Joins an object with a valid one. The result must be an error or a valid object.
-fn join_with_sound(object: &Bytes) {
+pub(crate) fn join_with_sound(object: &Bytes) {
     let sound: &Bytes = &SOUND;
     let inputs = [JoinInput { name: "sound".into(), object: sound }, JoinInput { name: "changed".into(), object }];
     match join_objects(&inputs, info(), options()) {

@@ -30,6 +30,7 @@ pub(crate) const MANIFEST: Target = Target {
         "\"parts\"",
         "\"needs\"",
         "+",
+        "\"merged\":[[3,-3]],",
     ],
     run: |bytes| {
         check(bytes);

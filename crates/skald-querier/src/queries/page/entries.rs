@@ -88,6 +88,11 @@ impl Page {
         self.trim(request)
     }
 
+    /// Whether the memory of a decoded page is that of its entries.
+    pub(super) fn has_right_size(&self) -> bool {
+        self.entries.values().try_fold(self.bytes, |left, slot| left.checked_sub(slot.entry.bytes)) == Some(0)
+    }
+
     /// Lets entries share equal labels again, after the page was decoded.
     pub(super) fn share_labels(&mut self) {
         let mut known = FxHashSet::<Arc<[u8]>>::default();

@@ -48,7 +48,7 @@ impl Job for PageJob {
     }
 
     fn decode(&self, bytes: &[u8]) -> Option<Paging> {
-        let mut page: Page = sharing::decode(bytes)?;
+        let mut page = sharing::decode(bytes).filter(Page::has_right_size)?;
         page.share_labels();
         let mut state = self.empty();
         state.append(page);

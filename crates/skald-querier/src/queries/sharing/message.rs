@@ -7,15 +7,17 @@ use crate::request::caller::Caller;
 use crate::request::checks::BytesRead;
 use crate::request::profile::LeafProfile;
 use crate::request::stats::QueryStats;
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use skald_logql::exec::StreamPolicy;
 use skald_logql::plan::Params;
 use skald_model::TenantId;
 use std::collections::BTreeSet;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The release, and a number to raise with any change to these messages or to a state that is sent.
-pub(super) const ENCODING: &str = concat!(env!("CARGO_PKG_VERSION"), "/1");
+pub(super) const ENCODING: &str = concat!(env!("CARGO_PKG_VERSION"), "/2");
 
 /// A query, and all else that its plan depends on.
 #[derive(Clone, Serialize, Deserialize)]
@@ -86,4 +88,18 @@ pub(crate) fn encode(value: &impl Serialize) -> Option<Vec<u8>> {
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
+}
+
+/// A message as it is sent. Its receiver trusts the counts and indexes in it, so damage could change an answer unnoticed.
+pub(super) fn with_checksum(mut message: Vec<u8>) -> Bytes {
+    let checksum = xxh3_64(&message).to_le_bytes();
+    message.reserve_exact(checksum.len());
+    message.extend(checksum);
+    message.into()
+}
+
+/// The message, unless it is damaged.
+pub(super) fn verified(sent: &[u8]) -> Option<&[u8]> {
+    let (message, checksum) = sent.split_last_chunk()?;
+    (xxh3_64(message) == u64::from_le_bytes(*checksum)).then_some(message)
 }

@@ -1,6 +1,6 @@
 //! Reads a share for another querier.
 
-use super::message::{ENCODING, Report, Request, SentCaller, decode, encode};
+use super::message::{ENCODING, Report, Request, SentCaller, decode, encode, verified, with_checksum};
 use super::{Job, QueryText, Share, Task};
 use crate::queries::arranged::BestEntriesJob;
 use crate::queries::facets::FacetsJob;
@@ -39,7 +39,7 @@ impl Querier {
         if sent.encoding != ENCODING {
             return Err(format!("this querier is of another release: {ENCODING}").into());
         }
-        let Request { caller, mut query, task, share } = decode(&sent.request).ok_or("the share cannot be decoded")?;
+        let Request { caller, mut query, task, share } = verified(&sent.request).and_then(decode).ok_or("the share cannot be decoded")?;
         let caller = self.caller_of_share(caller).await?.with_request_bytes(sent.request.len());
         let work = caller.work();
         let _cancels = work.guard();
@@ -98,8 +98,9 @@ impl Querier {
         let Scanned { state, held, warnings, stats, bytes_read } = scanned;
         let _encoded = work.budget().hold(held.bytes())?;
         let profile = work.profiler().and_then(|profiler| profiler.take().leaves.pop());
-        let encoded = work.on_pool(move || Ok(J::encode(state).zip(encode(&Report { warnings, stats, bytes_read, profile })))).await?;
+        let report = Report { warnings, stats, bytes_read, profile };
+        let encoded = work.on_pool(move || Ok(J::encode(state).map(with_checksum).zip(encode(&report).map(with_checksum)))).await?;
         let (state, report) = encoded.ok_or("an entry carries an error")?;
-        Ok(EvaluatedShare { state: state.into(), report: report.into() })
+        Ok(EvaluatedShare { state, report })
     }
 }

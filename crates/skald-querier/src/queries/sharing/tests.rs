@@ -1,3 +1,5 @@
+mod damage;
+
 use super::*;
 use crate::testing::{World, tenant};
 use axum::body::Body;

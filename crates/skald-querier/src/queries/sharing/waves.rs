@@ -1,6 +1,6 @@
 //! Hands out the windows of a job, a few for each querier at a time, and merges what comes back.
 
-use super::message::{ENCODING, Report, Request, SentCaller, decode, encode};
+use super::message::{ENCODING, Report, Request, SentCaller, decode, encode, verified, with_checksum};
 use super::schedule::{OwnedWindow, Owner};
 use super::serve::Failure;
 use super::{Job, Peer, QueryText, Share};
@@ -162,11 +162,12 @@ impl<J: Job> Dispatch<'_, J> {
         let evaluator = peer.evaluator.as_ref().ok_or("there is no connection")?;
         let request =
             Request { caller: SentCaller::of(self.caller), query: self.query.clone(), task: self.job.task(), share: share.clone() };
-        let request = encode(&request).ok_or("the share cannot be encoded")?.into();
+        let request = encode(&request).map(with_checksum).ok_or("the share cannot be encoded")?;
         let answer = evaluator.evaluate(EncodedShare { encoding: ENCODING.to_owned(), request }, work.time_left()).await?;
         let received = work.budget().hold(answer.state.len() as u64)?;
         let job = self.job.clone();
-        let decoded = work.on_pool(move || Ok(job.decode(&answer.state).zip(decode(&answer.report)))).await?;
+        let decode_answer = move || Some((job.decode(verified(&answer.state)?)?, decode(verified(&answer.report)?)?));
+        let decoded = work.on_pool(move || Ok(decode_answer())).await?;
         drop(received);
         let (state, Report { warnings, stats, bytes_read, profile }) = decoded.ok_or("its answer cannot be decoded")?;
         // This querier may be able to read what the other lacks, unless it has lacked the same.
