@@ -1,7 +1,7 @@
 //! What a cluster's queries fetch from ingesters and from the bucket. Their answers are those of one process.
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests on real processes")]
 
-use integration_tests::{Cluster, GENEROUS, Server, Wires, form, now_ns, until};
+use integration_tests::{Cluster, GENEROUS, Server, Wires, entries, form, now_ns, push_body, until};
 use serde_json::{Value, json};
 use skald_model::seam::Random;
 use skald_testkit::SeededRandom;
@@ -13,6 +13,7 @@ const PUSHES: i64 = 40;
 const PUSH_ENTRIES: i64 = 150;
 const LINE_BYTES: usize = 400;
 const PUSHED_BYTES: f64 = (2 * PUSHES * PUSH_ENTRIES) as f64 * LINE_BYTES as f64;
+const TENANT: (&str, &str) = ("x-scope-orgid", "t");
 const COUNT: &str = "sum(count_over_time({job=`web`}[10m]))";
 
 /// A cluster without a compactor, and one process that gets the same requests.
@@ -66,12 +67,12 @@ impl Twins {
 
     /// Asserts that both answer alike, and that the cluster moves at most a `share` of the pushed bytes from and to its ingesters.
     #[track_caller]
-    fn check_as(&self, tenants: &str, path: &str, params: &[(&str, &str)], share: f64) -> Value {
+    fn check_as(&self, headers: &[(&str, &str)], path: &str, params: &[(&str, &str)], share: f64) -> Value {
         let [start, end] = [self.start, self.start + 3600].map(|at| at.to_string());
         let params = [params, &[("start", &start), ("end", &end), ("step", "600"), ("limit", "11")]].concat();
         let before = self.ingester_bytes();
         let [found, wanted] = [&self.cluster.queriers[0], &self.single].map(|server| {
-            let answer = server.ask_with(&format!("/loki/api/v1/{path}"), &params, &[("x-scope-orgid", tenants)]);
+            let answer = server.ask_with(&format!("/loki/api/v1/{path}"), &params, headers);
             assert_eq!(answer.status, 200, "{params:?}: {}", answer.text());
             let mut answer = answer.json();
             answer["data"]["stats"].take();
@@ -87,13 +88,13 @@ impl Twins {
 
     #[track_caller]
     fn check(&self, query: &str, share: f64) {
-        self.check_as("t", "query_range", &[("query", query)], share);
+        self.check_as(&[TENANT], "query_range", &[("query", query)], share);
     }
 
     fn delete(&self, query: &str) {
         let path = format!("/loki/api/v1/delete?{}", form(&[("query", query), ("start", &self.start.to_string())]));
         for server in [&self.cluster.queriers[0], &self.single] {
-            assert_eq!(server.post(&path, &[("x-scope-orgid", "t")], b"").status, 204);
+            assert_eq!(server.post(&path, &[TENANT], b"").status, 204);
         }
     }
 
@@ -116,18 +117,18 @@ fn ingesters_send_only_what_a_query_needs() {
     for stages in ["|= `line-001234`", "| trace=`trace-1234`", "| logfmt | id=`line-001234`"] {
         twins.check(&format!("{{job=`web`}} {stages}"), 0.02);
     }
-    twins.check_as("t", "query_range", &[("query", "{job=`web`}"), ("direction", "forward")], 0.02);
-    twins.check_as("t", "query_range", &[("query", "{job=`web`}"), ("direction", "forward"), ("cursor", "start")], 0.02);
+    twins.check_as(&[TENANT], "query_range", &[("query", "{job=`web`}"), ("direction", "forward")], 0.02);
+    twins.check_as(&[TENANT], "query_range", &[("query", "{job=`web`}"), ("direction", "forward"), ("cursor", "start")], 0.02);
     twins.check(COUNT, 0.1);
     twins.check("sum by (kind) (bytes_over_time({job=`web`} | kind!=`1` [10m]))", 0.1);
     twins.check("count_over_time({job=`web`} | trace=`trace-7` [10m])", 0.02);
     for path in ["index/stats", "index/volume", "index/volume_range"] {
-        twins.check_as("t", path, &[("query", "{job=`web`}")], 0.1);
+        twins.check_as(&[TENANT], path, &[("query", "{job=`web`}")], 0.1);
     }
 
     // The first entries that the ingesters find do not suffice for these.
     twins.check("{job=`web`}", 0.05);
-    twins.check_as("t|u", "query_range", &[("query", "{job=`web`} | __tenant_id__=`t`")], 0.05);
+    twins.check_as(&[("x-scope-orgid", "t|u")], "query_range", &[("query", "{job=`web`} | __tenant_id__=`t`")], 0.05);
     twins.check("{job=`web`} | dedup trace", 0.05);
     twins.check("{job=`web`} | logfmt | n < 5500", 0.3);
     twins.delete("{job=`web`} |= `line-00599`");
@@ -138,8 +139,30 @@ fn ingesters_send_only_what_a_query_needs() {
     twins.cluster.queriers[0].kill();
     twins.cluster.queriers[0].restart();
     let parsing = [("query", "sum(count_over_time({job=`web`} | logfmt | n > 0 [3h]))")];
-    let refused = twins.cluster.queriers[0].ask_with("/loki/api/v1/query", &parsing, &[("x-scope-orgid", "t")]);
+    let refused = twins.cluster.queriers[0].ask_with("/loki/api/v1/query", &parsing, &[TENANT]);
     assert!(refused.status == 400 && refused.text().contains("its memory budget of 4"), "{}", refused.text());
+}
+
+#[test]
+fn a_limit_under_a_stream_policy_is_filled_from_the_allowed_streams() {
+    let Some(twins) = Twins::start("") else { return };
+    twins.push(1..5);
+    // These alone would fill the limit at both ends.
+    let hidden = Vec::from_iter((0..20).chain(3000..3020).map(|second| ((twins.start + second) * SECOND, "id=line-hidden")));
+    for server in [&twins.cluster.distributors[0], &twins.single] {
+        server.push("t", &push_body(&[("job", "web"), ("pod", "hidden")], &hidden));
+    }
+    let headers = [TENANT, ("x-prom-label-policy", "t:%7Bpod%3D%22a%22%7D")];
+    for query in ["{job=`web`}", "{job=`web`} |= `id=line-`"] {
+        for (direction, first) in [("forward", PUSH_ENTRIES), ("backward", 5 * PUSH_ENTRIES - 11)] {
+            // The allowed stream has 0.05 of the bytes.
+            let answer = twins.check_as(&headers, "query_range", &[("query", query), ("direction", direction)], 0.02);
+            assert!(answer["data"]["result"].as_array().unwrap().iter().all(|one| one["stream"]["pod"] == "a"), "{answer}");
+            let mut found = Vec::from_iter(entries(&answer).iter().map(|(_, line)| line.split(' ').next().unwrap().to_owned()));
+            found.sort();
+            assert_eq!(found, Vec::from_iter((first..first + 11).map(|n| format!("n={n}"))), "{query} {direction}");
+        }
+    }
 }
 
 #[test]
@@ -149,7 +172,7 @@ fn a_missed_push_costs_a_count_little() {
     twins.restart(0, 9);
     twins.push(10..PUSHES - 10);
     twins.check(COUNT, 0.07);
-    twins.check_as("t", "index/volume", &[("query", "{job=`web`}")], 0.2);
+    twins.check_as(&[TENANT], "index/volume", &[("query", "{job=`web`}")], 0.2);
     twins.restart(1, PUSHES - 10);
     twins.push(PUSHES - 9..PUSHES - 5);
     twins.restart(2, PUSHES - 5);

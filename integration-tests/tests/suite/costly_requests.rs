@@ -1,7 +1,9 @@
 //! Small requests that ask for much memory or time are refused, and the process goes on taking pushes.
-#![allow(clippy::unwrap_used, reason = "a test on a real process")]
+#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests on real processes")]
 
-use integration_tests::{Answer, GENEROUS, Server, Tail, now_ns, push_body, until};
+use integration_tests::{Answer, Cluster, GENEROUS, Server, Tail, form, now_ns, push_body, until};
+use std::io::Write;
+use std::net::TcpStream;
 use std::process::Command;
 
 const RANGE: &str = "/loki/api/v1/query_range";
@@ -24,6 +26,11 @@ fn push_lines(server: &Server, job: &str, count: i64) {
     let first = now_ns() - 1_000_000_000;
     let entries: Vec<(i64, String)> = (0..count).map(|n| (first + n, format!("n={n}"))).collect();
     server.push("", &push_body(&[("job", job)], &entries));
+}
+
+/// Hours for 5,000 lines.
+fn slow_stages() -> String {
+    " | line_format `{{range 90000}}{{end}}`".repeat(500) + " |= `x`"
 }
 
 #[track_caller]
@@ -57,7 +64,9 @@ fn requests_for_gigabytes_fail_side_by_side_while_pushes_go_on() {
             }
             for _ in 0..4 {
                 scope.spawn(|| {
-                    let answer = server.post(RANGE, &[("content-type", "application/x-www-form-urlencoded")], &b"a&".repeat(5_000_000));
+                    // A server that refuses a body unread may close the connection just as it is used again.
+                    let headers = [("content-type", "application/x-www-form-urlencoded"), ("connection", "close")];
+                    let answer = server.post(RANGE, &headers, &b"a&".repeat(5_000_000));
                     if !answer.text().starts_with("too many parameters") {
                         assert_out_of_memory(&answer, "a form");
                     }
@@ -65,6 +74,8 @@ fn requests_for_gigabytes_fail_side_by_side_while_pushes_go_on() {
             }
             (0..20).for_each(|_| push_lines(server, "other", 1));
         });
+        // The jobs of a failed query may outlast its answer.
+        until("all memory is free again", || (server.metric("skald_querier_memory_bytes") == 0.0).then_some(()));
         assert_eq!(server.total("sum(count_over_time({job=`other`} [1h]))"), f64::from(20 * pushed));
         // The second round reads stored blocks.
         server.flush();
@@ -84,14 +95,42 @@ fn a_live_tail_of_lengthened_lines_sends_them_without_holding_all() {
 #[test]
 fn slow_stages_stop_at_the_timeout_and_free_their_threads() {
     let server = capped_server("  query_timeout: 2s");
-    // Hours for the lines of one batch.
-    let slow = format!("{{job=`app`}}{} |= `x`", " | line_format `{{range 90000}}{{end}}`".repeat(500));
+    let slow = format!("{{job=`app`}}{}", slow_stages());
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| assert_eq!(server.post_form(RANGE, &[("query", &slow)]).status, 504));
         }
     });
     until("a query gets a thread", || (server.ask(RANGE, &[("query", "{job=`app`} |~ `n=.999`")]).status == 200).then_some(()));
+}
+
+#[test]
+fn a_share_that_runs_on_another_querier_stops_when_the_client_leaves() {
+    const HOUR: i64 = 3_600_000_000_000;
+    let querier = "server: {cpu_threads: 1}\nquerier: {fragment_min_size: 0, result_cache_size: 0}";
+    let Some(cluster) = Cluster::start(&format!("auth_enabled: false\n{querier}\n{GENEROUS}  query_timeout: 1h\n")) else { return };
+    // Two days are two windows. The querier that is asked keeps the newer one.
+    let now = now_ns();
+    let mut lines = Vec::from_iter((0..5000).map(|n| (now - 25 * HOUR + n, format!("old {n}"))));
+    lines.push((now - HOUR, "new".to_owned()));
+    cluster.distributors[0].push("", &push_body(&[("job", "app")], &lines));
+    cluster.ingesters.iter().for_each(Server::flush);
+    let count = |stages: &str| format!("sum(count_over_time({{job=`app`}} |= `old`{stages} [2d]))");
+    let shares = |querier: &Server| querier.total(&count("")) == 5000.0 && querier.metric("skald_querier_fragments_spread_total") > 0.0;
+    let asked = until("one querier hands a window to the other", || cluster.queriers.iter().position(shares));
+    let peer = &cluster.queriers[1 - asked];
+
+    let cpu_seconds = || peer.metric("process_cpu_seconds_total");
+    let holds_memory = || peer.metric("skald_querier_memory_bytes") > 0.0;
+    let before = cpu_seconds();
+    let address = cluster.queriers[asked].address().trim_start_matches("http://");
+    let params = form(&[("query", &count(&slow_stages()))]);
+    let mut client = TcpStream::connect(address).unwrap();
+    write!(client, "GET /loki/api/v1/query?{params} HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
+    until("the share runs", || (cpu_seconds() > before + 0.5 && holds_memory()).then_some(()));
+    drop(client);
+    until("the share frees its memory", || (!holds_memory()).then_some(()));
+    assert_eq!(peer.total(&count(" |~ `old .999`")), 4.0, "its only thread is free");
 }
 
 #[test]
