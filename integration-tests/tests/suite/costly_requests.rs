@@ -108,14 +108,19 @@ fn slow_stages_stop_at_the_timeout_and_free_their_threads() {
 fn a_share_that_runs_on_another_querier_stops_when_the_client_leaves() {
     const HOUR: i64 = 3_600_000_000_000;
     let querier = "server: {cpu_threads: 1}\nquerier: {fragment_min_size: 0, result_cache_size: 0}";
-    let Some(cluster) = Cluster::start(&format!("auth_enabled: false\n{querier}\n{GENEROUS}  query_timeout: 1h\n")) else { return };
+    let Some(mut cluster) = Cluster::start(&format!("auth_enabled: false\n{querier}\n{GENEROUS}  query_timeout: 1h\n")) else { return };
+    cluster.compactor.kill();
     // Two days are two windows. The querier that is asked keeps the newer one.
     let now = now_ns();
-    let mut lines = Vec::from_iter((0..5000).map(|n| (now - 25 * HOUR + n, format!("old {n}"))));
+    let mut lines = Vec::from_iter((0..5000).map(|n| (now - 49 * HOUR + n, format!("old {n}"))));
     lines.push((now - HOUR, "new".to_owned()));
     cluster.distributors[0].push("", &push_body(&[("job", "app")], &lines));
     cluster.ingesters.iter().for_each(Server::flush);
-    let count = |stages: &str| format!("sum(count_over_time({{job=`app`}} |= `old`{stages} [2d]))");
+    // Who gets a window depends on its size, which a querier learns by reading it.
+    for querier in &cluster.queriers {
+        assert_eq!(querier.total("sum(count_over_time({job=`app`} [2h] offset 48h))"), 5000.0);
+    }
+    let count = |stages: &str| format!("sum(count_over_time({{job=`app`}} |= `old`{stages} [3d]))");
     let shares = |querier: &Server| querier.total(&count("")) == 5000.0 && querier.metric("skald_querier_fragments_spread_total") > 0.0;
     let asked = until("one querier hands a window to the other", || cluster.queriers.iter().position(shares));
     let peer = &cluster.queriers[1 - asked];
