@@ -10,10 +10,15 @@ use crate::{BLOCK_ROWS_MAX, EncodeError, ObjectSection};
 use skald_model::{Column, ColumnsBuilder, Level, PresentColumns, Rows, Timestamp};
 use std::ops::Range;
 
+/// Reading a field costs much the same for each block, so long lines get larger blocks.
+const LONG_LINE_BYTES: usize = 512;
+
 /// How much goes into a block. A single row may exceed it.
 #[derive(Clone, Copy)]
 pub(crate) struct BlockSize {
     pub(crate) line_bytes: usize,
+    /// Takes the place of `line_bytes` while the lines have [`LONG_LINE_BYTES`] on average.
+    pub(crate) long_line_bytes: usize,
     pub(crate) metadata_bytes: usize,
 }
 
@@ -87,9 +92,10 @@ impl BlockBuilder {
             let known = columns.len();
             columns.extend(weights.present.sparse(end).iter().filter(|at| weights.seen[**at as usize] != piece));
             let block_rows = self.timestamps.len() + (end - start) + 1;
+            let block_bytes = self.lines.len() + line_bytes + line;
             let full = block_rows > BLOCK_ROWS_MAX
                 || block_rows * (self.columns.len() + columns.len()) > BLOCK_CELLS_MAX
-                || self.lines.len() + line_bytes + line > size.line_bytes
+                || block_bytes > if block_bytes >= block_rows * LONG_LINE_BYTES { size.long_line_bytes } else { size.line_bytes }
                 || self.metadata_bytes + metadata_bytes + values > size.metadata_bytes;
             if full && (end > start || !self.is_empty()) {
                 columns.truncate(known);
@@ -166,9 +172,9 @@ impl BlockBuilder {
         let line_lengths = sink.append(&scratch, ObjectSection::LineLengths { block: number }, "line lengths")?;
         let columnar =
             sink.columnar.as_mut().and_then(|writer| writer.append(sink.out, sink.packer, &block.lines, &block.line_ends, number));
-        let (frames, fields, ranges, values) = match columnar {
-            Some(ColumnarLines { frame, fields, ranges, values }) => (vec![frame], fields, ranges, values),
-            None => (sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?, Vec::new(), None, None),
+        let (frames, fields, field_map, ranges, values) = match columnar {
+            Some(ColumnarLines { frame, fields, field_map, ranges, values }) => (vec![frame], fields, field_map, ranges, values),
+            None => (sink.append_frames(&block.lines, &block.line_ends, number, frame_bytes)?, Vec::new(), None, None, None),
         };
         let mut ordered = block.columns.finish(rows);
         ordered.sort_by(|one, two| (one.name(), one.is_derived()).cmp(&(two.name(), two.is_derived())));
@@ -176,7 +182,20 @@ impl BlockBuilder {
         let columns = ordered.iter().zip(0..).map(append).collect::<Result<_, _>>()?;
         sink.filters.add_block(&BlockContent { lines: &block.lines, ends: &block.line_ends, columns: &ordered, values: values.as_ref() });
         let (rows, line_bytes, runs) = (rows as u32, block.lines.len() as u32, block.runs);
-        let entry = BlockEntry { number, group: number, rows, line_bytes, runs, timestamps, line_lengths, frames, fields, columns, ranges };
+        let entry = BlockEntry {
+            number,
+            group: number,
+            rows,
+            line_bytes,
+            runs,
+            timestamps,
+            line_lengths,
+            frames,
+            fields,
+            field_map,
+            columns,
+            ranges,
+        };
         // Reuse the line buffer for the next block.
         self.lines = block.lines;
         self.lines.clear();

@@ -2,7 +2,7 @@ use crate::columnar::MetadataPage;
 use crate::directory::{BlockEntry, ColumnEntry, FrameEntry};
 use crate::extent::{Extent, Unpacker};
 use crate::packed::unpack;
-use crate::{Codec, ColumnarFrame, FieldPage, FormatError, column};
+use crate::{Codec, ColumnarFrame, FieldPage, FormatError, LineColumns, column};
 use skald_model::{Column, Rows};
 
 /// Decodes stored columns. Holds a decompression context, so reuse it.
@@ -101,6 +101,11 @@ impl Decoder {
         stored: impl Fn(&Extent) -> &'a [u8],
     ) -> Result<ColumnarFrame<'a>, FormatError> {
         ColumnarFrame::open(frame, fields, stored, &mut self.unpacker)
+    }
+
+    /// The lines of a block, if they are columns. `stored` gives the bytes of its extents, or none for those that were not fetched.
+    pub fn line_columns<'a>(&'a mut self, block: &'a BlockEntry, stored: &'a dyn Fn(&Extent) -> &'a [u8]) -> Option<LineColumns<'a>> {
+        LineColumns::new(block, stored, &mut self.unpacker)
     }
 
     /// A metadata column of a block, from the bytes of its extent. Given `rows`, which ascend, the other rows may be left empty.

@@ -1,7 +1,9 @@
 use crate::columnar::FIELD_PAGES_MAX;
 use crate::fields::{put_fields, skip_fields, take_fields};
 use crate::wire::{Reader, put_bytes, put_signed, put_varint};
-use crate::{BLOCK_ROWS_MAX, Codec, Extent, FieldName, FieldPage, FieldRanges, FormatError, ObjectSection, PART_RAW_MAX, layout};
+use crate::{
+    BLOCK_ROWS_MAX, Codec, Extent, FieldMapPage, FieldName, FieldPage, FieldRanges, FormatError, ObjectSection, PART_RAW_MAX, layout,
+};
 use skald_model::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
@@ -47,6 +49,8 @@ pub struct BlockEntry {
     pub frames: Vec<FrameEntry>,
     /// The fields that a columnar frame keeps in pages of their own.
     pub fields: Vec<FieldPage>,
+    /// Which rows have which fields. Most columnar blocks have one from version 5 on.
+    pub field_map: Option<FieldMapPage>,
     /// Metadata.
     pub columns: Vec<ColumnEntry>,
     /// Bounds of the numeric fields of its lines, where they are known.
@@ -130,7 +134,16 @@ impl BlockEntry {
     /// Every stored part.
     pub fn extents(&self) -> impl Iterator<Item = &Extent> {
         let lines = self.frames.iter().map(|frame| &frame.extent).chain(self.fields.iter().map(|field| &field.extent));
-        [&self.timestamps, &self.line_lengths].into_iter().chain(lines).chain(self.columns.iter().map(|column| &column.extent))
+        [&self.timestamps, &self.line_lengths]
+            .into_iter()
+            .chain(self.field_map.iter().map(|map| &map.extent))
+            .chain(lines)
+            .chain(self.columns.iter().map(|column| &column.extent))
+    }
+
+    /// Whether its lines are one frame of columns.
+    pub fn is_columnar(&self) -> bool {
+        matches!(&self.frames[..], [frame] if frame.extent.codec == Codec::Columnar)
     }
 
     /// From the block's first byte in the object to its last. Parts of the other blocks of its group lie between.
@@ -212,6 +225,10 @@ pub(crate) fn encode(blocks: &[BlockEntry], min_time: Timestamp, version: u32) -
             put_varint(&mut out, fields[&*field.name]);
             put_varint(&mut out, u64::from(field.extent.stored_len));
             out.extend_from_slice(&field.extent.crc.to_le_bytes());
+        }
+        if version >= 5 {
+            out.push(block.field_map.map_or(0, |map| 1 + u8::from(map.is_partial)));
+            block.field_map.iter().for_each(|map| map.extent.put(&mut out, version));
         }
         put_varint(&mut out, block.columns.len() as u64);
         for column in &block.columns {
@@ -309,6 +326,12 @@ fn parse_block(reader: &mut Reader<'_>, number: u32, runs: Vec<Run>, names: &Nam
     if !fields.is_empty() && !matches!(&frames[..], [frame] if !matches!(frame.extent.codec, Codec::Stored | Codec::Zstd)) {
         return Err(reader.malformed("a block has pages of fields, but no columnar frame"));
     }
+    let field_map = match if reader.version() >= 5 { reader.u8()? } else { 0 } {
+        0 => None,
+        kind => {
+            Some(FieldMapPage { extent: Extent::take(reader, ObjectSection::FieldMap { block: number }, offset)?, is_partial: kind > 1 })
+        }
+    };
     let columns = parse_columns(reader, number, offset, rows, &names.metadata)?;
     let mut ranges = None;
     take_fields(reader, |tag, value| {
@@ -317,7 +340,7 @@ fn parse_block(reader: &mut Reader<'_>, number: u32, runs: Vec<Run>, names: &Nam
         }
         Ok(tag == RANGES)
     })?;
-    Ok(BlockEntry { number, group: number, rows, line_bytes, runs, timestamps, line_lengths, frames, fields, columns, ranges })
+    Ok(BlockEntry { number, group: number, rows, line_bytes, runs, timestamps, line_lengths, frames, fields, field_map, columns, ranges })
 }
 
 fn parse_run(reader: &mut Reader<'_>, stream: u32, first_row: u32, times: (Timestamp, Timestamp)) -> Result<Run, FormatError> {

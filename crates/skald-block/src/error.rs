@@ -37,6 +37,11 @@ pub enum ObjectSection {
         /// Number of the frame in it.
         frame: u32,
     },
+    /// Which rows of a block have which fields.
+    FieldMap {
+        /// Number of the block.
+        block: u32,
+    },
     /// The values of one field of the lines.
     Field {
         /// Number of the block.
@@ -67,6 +72,7 @@ impl fmt::Display for ObjectSection {
             ObjectSection::Timestamps { block } => write!(f, "timestamps of block {block}"),
             ObjectSection::LineLengths { block } => write!(f, "line lengths of block {block}"),
             ObjectSection::Lines { block, frame } => write!(f, "lines of block {block}, frame {frame}"),
+            ObjectSection::FieldMap { block } => write!(f, "field map of block {block}"),
             ObjectSection::Field { block, field } => write!(f, "field {field} of block {block}"),
             ObjectSection::Column { block, column } => write!(f, "metadata column {column} of block {block}"),
         }

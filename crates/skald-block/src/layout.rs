@@ -11,6 +11,7 @@ pub(crate) const GROUP_BYTES: usize = 2 << 20;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum PageKind<'a> {
     Timestamps,
+    FieldMap,
     Frame,
     Field(&'a FieldName),
     Metadata(&'a str, bool),
@@ -22,6 +23,7 @@ pub(crate) fn pages_in_order(group: &mut [BlockEntry], version: u32) -> Vec<&mut
     let mut pages = Vec::new();
     for block in group {
         pages.extend([(PageKind::Timestamps, &mut block.timestamps), (PageKind::LineLengths, &mut block.line_lengths)]);
+        pages.extend(block.field_map.as_mut().map(|map| (PageKind::FieldMap, &mut map.extent)));
         pages.extend(block.frames.iter_mut().map(|frame| (PageKind::Frame, &mut frame.extent)));
         pages.extend(block.fields.iter_mut().map(|field| (PageKind::Field(&field.name), &mut field.extent)));
         pages.extend(block.columns.iter_mut().map(|column| (PageKind::Metadata(&column.name, column.derived), &mut column.extent)));

@@ -15,7 +15,7 @@
 //! 3. [`FilterIndex::pages_needed`] and [`FilterIndex::matching_blocks`] rule out blocks that cannot contain a string, value or id.
 //! 4. [`Footer::open_digests`] shows whether two objects have the same rows for a stream and hour, [`Footer::minutes`] for a minute.
 //! 5. [`Decoder`] decodes one timestamp column, metadata column or frame of lines at a time.
-//! 6. [`ColumnarFrame`] reads individual rows and fields of a columnar frame.
+//! 6. [`ColumnarFrame`] reads individual rows of a columnar frame, and [`LineColumns`] individual fields.
 //!
 //! Every part has a checksum that is verified before the part is decoded; damage is a [`FormatError`] that names part and offset.
 
@@ -48,7 +48,8 @@ mod wire;
 mod writer;
 
 pub use columnar::{
-    Capture, ColumnarFrame, FieldChoice, FieldName, FieldPage, FieldRanges, FieldSlot, Hole, Likeness, Outline, Projection, Syntax, Text,
+    ABSENT, ColumnarFrame, Cut, DOUBTFUL, FieldMapPage, FieldName, FieldPage, FieldQuery, FieldRanges, FieldSlot, Hole, Likeness,
+    LineColumns, LineKind, Match, NameHash, Outline, SLOT, Syntax, Text, ValueSink,
 };
 pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher, content_hashes};

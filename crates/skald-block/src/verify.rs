@@ -136,6 +136,10 @@ fn verify_block(object: &Bytes, block: &BlockEntry, decoder: &mut Decoder) -> Re
         return Err(damaged);
     }
     let rows = decoder.block(block, slice(object, block.range())).map_err(|error| vec![error])?;
+    if let Some(map) = block.field_map.filter(|_| block.is_columnar()) {
+        let frame = decoder.columnar(&block.frames[0], &block.fields, |extent| slice(object, extent.range()));
+        frame.and_then(|frame| map.verify(block, slice(object, map.extent.range()), frame, &rows)).map_err(|error| vec![error])?;
+    }
     let wrong = |what| Err(vec![block.timestamps.malformed(what)]);
     for run in &block.runs {
         let range = run.row_range();

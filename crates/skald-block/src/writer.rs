@@ -30,12 +30,17 @@ pub enum FormatVersion {
     /// For as long as a process may run that cannot read version 4.
     V3 = 3,
     V4 = 4,
+    V5 = 5,
 }
 
 impl FormatVersion {
     /// The newest version that is not above `number`, or else the oldest.
     pub fn at_most(number: usize) -> Self {
-        if number >= 4 { FormatVersion::V4 } else { FormatVersion::V3 }
+        match number {
+            ..=3 => FormatVersion::V3,
+            4 => FormatVersion::V4,
+            _ => FormatVersion::V5,
+        }
     }
 }
 
@@ -46,6 +51,7 @@ pub struct WriterOptions {
     /// zstd level. Higher is smaller and slower.
     pub level: i32,
     /// Raw bytes of lines, and of metadata values, per block, at most [`BLOCK_LINE_BYTES`]. Smaller blocks allow finer skipping but enlarge the directory and filters.
+    /// From version 5 on, a block of long lines takes twice as many.
     pub block_bytes: usize,
     /// Raw line bytes per frame. Smaller frames are cheaper for reading a few lines but compress worse.
     pub frame_bytes: usize,
@@ -76,7 +82,7 @@ impl WriterOptions {
 
 impl Default for WriterOptions {
     fn default() -> Self {
-        WriterOptions::quick(FormatVersion::V4)
+        WriterOptions::quick(FormatVersion::V5)
     }
 }
 
@@ -128,7 +134,7 @@ impl ObjectWriter {
         Ok(ObjectWriter {
             packer: Packer::new(options.level)?,
             unpacker: Unpacker::new(),
-            columnar: options.columnar.then(|| ColumnarWriter::new(options.version >= FormatVersion::V4)).transpose()?,
+            columnar: options.columnar.then(|| ColumnarWriter::new(options.version)).transpose()?,
             filters: FilterBuilder::new(options.version as u32),
             out: MAGIC.to_vec(),
             group: Vec::new(),
@@ -200,7 +206,8 @@ impl ObjectWriter {
         }
         let number = self.streams.len() as u32 - 1;
         let line_bytes = self.options.block_bytes;
-        let size = BlockSize { line_bytes, metadata_bytes: if self.is_paged() { line_bytes } else { METADATA_BYTES_V3 } };
+        let long_line_bytes = if self.options.version >= FormatVersion::V5 { BLOCK_LINE_BYTES.min(2 * line_bytes) } else { line_bytes };
+        let size = BlockSize { line_bytes, long_line_bytes, metadata_bytes: if self.is_paged() { line_bytes } else { METADATA_BYTES_V3 } };
         let mut left = span;
         while !left.is_empty() {
             let piece = self.open.cut_piece(rows, weights, left.clone(), size);

@@ -140,7 +140,7 @@ impl Config {
             must(value >= Duration::from_secs(1), key, "must be 1s or more".to_owned());
         }
         if let Some(version) = self.storage.object_version {
-            must(matches!(version, 3 | 4), "storage.object_version", format!("{version} is neither 3 nor 4"));
+            must(matches!(version, 3..=5), "storage.object_version", format!("{version} is not 3, 4 or 5"));
         }
         for (key, value, least) in [
             ("distributor.max_recv_msg_size", self.distributor.max_recv_msg_size, ByteSize(1 << 10)),

@@ -4,13 +4,14 @@ use crate::Target;
 use crate::object::{DAY, footer, info, page};
 use bytes::Bytes;
 use skald_block::{
-    BlockEntry, Capture, Codec, Decoder, FieldChoice, FilterQuery, Likeness, ObjectSection, ObjectWriter, Syntax, WriterOptions, parts_of,
-    rewrite_part,
+    BlockEntry, Codec, Decoder, Extent, FilterQuery, Likeness, ObjectSection, ObjectWriter, WriterOptions, parts_of, rewrite_part,
 };
-use skald_model::{Labels, RowsBuilder};
+use skald_logql::exec::{Batch, LeafState, RangeLeaf, Unbounded, Vectors};
+use skald_logql::plan::{Params, Plan, plan};
+use skald_model::{Labels, RowsBuilder, Timestamp};
 use skald_testkit::log_lines;
 use std::num::NonZeroU64;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 /// Rows in the seed frames.
 const ROWS: usize = 80;
@@ -37,7 +38,7 @@ pub(crate) const LINES: Target = Target {
 
 pub(crate) const FRAME: Target = Target {
     name: "columnar-frame",
-    about: "the number of a frame of columns or of a page of values, and its stored bytes, with lengths and checksums put right",
+    about: "the number of a frame of columns, a field map or a page of values, and its stored bytes, with lengths and checksums put right",
     seeds: || {
         let seed = |(number, (object, part)): (usize, &(Bytes, ObjectSection))| {
             let mut seed = (number as u16).to_le_bytes().to_vec();
@@ -62,7 +63,13 @@ pub(crate) const FRAME: Target = Target {
 static PAGES: LazyLock<Vec<(Bytes, ObjectSection)>> = LazyLock::new(|| {
     let is_columnar = |object: &Bytes| footer(object).expect("just written").1.blocks[0].frames[0].extent.codec == Codec::Columnar;
     let has_values = |part: &ObjectSection| {
-        matches!(part, ObjectSection::Lines { .. } | ObjectSection::Field { field: 0..2, .. } | ObjectSection::Column { .. })
+        matches!(
+            part,
+            ObjectSection::Lines { .. }
+                | ObjectSection::Field { field: 0..2, .. }
+                | ObjectSection::FieldMap { .. }
+                | ObjectSection::Column { .. }
+        )
     };
     let objects = (0..24).map(|seed| object_of(&log_lines(seed, ROWS))).filter(is_columnar);
     objects
@@ -82,15 +89,28 @@ fn object_of(lines: &[impl AsRef<[u8]>]) -> Bytes {
     writer.finish().expect("has rows").bytes
 }
 
-struct ShortKeys;
+/// Queries that read vectors in every way.
+static LEAVES: LazyLock<Vec<Arc<RangeLeaf>>> = LazyLock::new(|| {
+    let leaf = |stages: &str| {
+        let query = skald_logql::parse(&format!("sum by (a) (sum_over_time({{x=`y`}} {stages} | unwrap n [1h]))")).expect("valid");
+        match plan(&query, &Params { step: None, ..Params::over(Timestamp(1), Timestamp(1)) }) {
+            Ok(Plan::Metric(plan)) => plan.leaves()[0].clone(),
+            _ => unreachable!("a metric query"),
+        }
+    };
+    ["| json | logfmt | drop __error__ | a_b > 1 or b != `ok`", "| json a=`a[1]`, n", "!= `404` | pattern `<a> <n> <_>`"].map(leaf).into()
+});
 
-impl FieldChoice for ShortKeys {
-    fn reduces(&self, _syntax: Syntax) -> bool {
-        true
-    }
-
-    fn needs(&self, path: &[&[u8]]) -> bool {
-        path.last().is_some_and(|key| key.len() == 1)
+fn count_on_vectors(object: &[u8], block: &BlockEntry) {
+    let (labels, timestamps) = (&Labels::empty(), &vec![0; block.rows as usize]);
+    let batch = Batch { labels, timestamps, lines: None, columns: &[], column_offset: 0, bounds: &Unbounded };
+    let (mut decoder, stored) = (Decoder::new(), |extent: &Extent| page(object, extent));
+    for leaf in LEAVES.iter() {
+        let columns = decoder.line_columns(block, &stored);
+        let mut vectors = Vectors::of_block(leaf.pipeline(), batch, vec![(0, labels)], columns, (0..block.rows).collect(), None);
+        vectors.run_rest();
+        let counted = LeafState::new(leaf.clone()).add_vectors(&mut vectors).unwrap_or_default();
+        assert!(counted <= vectors.rows_gone() && vectors.rows().is_sorted_by(|one, two| one < two));
     }
 }
 
@@ -111,20 +131,16 @@ impl Likeness for EqualLengths {
 
 /// Returns whether every way of reading succeeded, and asserts that the results have the requested size.
 fn read_in_every_way(object: &[u8], block: &BlockEntry) -> bool {
+    count_on_vectors(object, block);
     let (mut decoder, entry) = (Decoder::new(), &block.frames[0]);
     let Ok(mut frame) = decoder.columnar(entry, &block.fields, |extent| page(object, extent)) else { return false };
-    let found = frame.candidates(&FilterQuery::Contains { literal: b":200,\"a".to_vec(), ignore_case: true });
+    let found = frame.matches(&FilterQuery::Contains { literal: b":200,\"a".to_vec(), ignore_case: true });
     assert!(found.iter().flatten().all(|found| found.len() == entry.rows as usize));
-    let projection = frame.project(&ShortKeys, entry.rows as usize / 4..entry.rows as usize);
-    let cut = frame.cut_to(b"", &[false, true].map(|is_used| Capture { is_used, delimiter: Some(b" ") }), 0..entry.rows as usize);
-    assert!(
-        [&projection, &cut].into_iter().flatten().flatten().all(|found| found.ids.iter().all(|id| (*id as usize) < found.lines.ends.len()))
-    );
     let (kinds, outlines) = (frame.kinds(&EqualLengths), frame.outlines(&(0..entry.rows).step_by(2).collect::<Vec<_>>()));
     assert!(kinds.iter().all(|kinds| kinds.len() == entry.rows as usize));
     let lines = [1, 3, 31].map(|stride| frame.lines(&(0..entry.rows).step_by(stride).collect::<Vec<_>>()));
     for text in lines.iter().flatten() {
         assert!(text.bytes.len() <= entry.extent.raw_len as usize && text.ends.last() == Some(&(text.bytes.len() as u32)));
     }
-    found.is_ok() && projection.is_ok() && cut.is_ok() && kinds.is_ok() && outlines.is_ok() && lines.iter().all(Result::is_ok)
+    found.is_ok() && kinds.is_ok() && outlines.is_ok() && lines.iter().all(Result::is_ok)
 }

@@ -204,6 +204,11 @@ impl Template {
         self.names.sees_line
     }
 
+    /// Whether it reads nothing of an entry but its [fields](Template::fields).
+    pub(crate) fn sees_only_fields(&self) -> bool {
+        !self.names.sees_all && !self.names.sees_line && !self.names.sees_timestamp
+    }
+
     /// Whether it may use the current time.
     pub(crate) fn sees_clock(&self) -> bool {
         self.names.sees_clock

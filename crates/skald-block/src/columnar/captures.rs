@@ -1,48 +1,41 @@
-//! Lines with only the parts that a `pattern` stage uses: ` - - "" 500 ` in place of a whole access line.
+//! Reads a capture of a `pattern` stage as a vector.
 //!
-//! The pattern is laid over each shape. That holds for all its rows if no word up to the last used capture can share a byte with a
-//! delimiter. Other shapes keep their lines whole. The query's own parser reads the result.
+//! The pattern is laid over each shape. That holds for all its rows if no word up to the capture's end can share a byte with a delimiter.
 
-use super::frame::counts;
-use super::project::Reduced;
-use super::{ColumnarFrame, Hole, Projection, SLOT};
+use super::{ColumnarFrame, Cut, Hole, MARKER_MIN, SLOT, ValueSink};
 use crate::FormatError;
-use memchr::memmem;
+use memchr::memmem::Finder;
 use rustc_hash::FxHashMap;
-use std::ops::Range;
-
-/// A part of a line that reaches to the next occurrence of a delimiter. If there is none, it is the rest of the line and the last part.
-#[derive(Debug, Clone, Copy)]
-pub struct Capture<'a> {
-    pub is_used: bool,
-    pub delimiter: Option<&'a [u8]>,
-}
 
 impl ColumnarFrame<'_> {
-    /// Gives each of `rows` a line that starts with `prefix` only if its own does, and whose used captures after that are the same.
-    /// `None` if most lines would stay whole.
+    /// The ids of a capture in `rows`, which must ascend. After `prefix`, each capture reaches to the next occurrence of its delimiter, and
+    /// the last one is read. If there is no such occurrence, a capture takes the rest of the line, and the later ones are absent.
     ///
     /// # Errors
     /// If the frame is corrupt.
-    pub fn cut_to(&mut self, prefix: &[u8], captures: &[Capture<'_>], rows: Range<usize>) -> Result<Option<Projection>, FormatError> {
-        let captures = &captures[..captures.iter().rposition(|capture| capture.is_used).map_or(0, |last| last + 1)];
-        let (used, mut are_clear) = (counts(&self.rows[rows.clone()], self.shapes.list.len()), FxHashMap::default());
-        let mut reduced = Vec::with_capacity(used.len());
-        for (shape, rows) in used.iter().enumerate() {
-            let text = &self.texts[self.shapes.list[shape].text.range()];
-            let (mut cut, passed) = if *rows > 0 { cut(text, prefix, captures).unzip() } else { (None, None) };
-            for (slot, delimiter) in passed.unwrap_or_default() {
+    pub fn capture(
+        &mut self,
+        prefix: &[u8],
+        delimiters: &[Option<&Finder<'_>>],
+        rows: &[u32],
+        sink: &mut dyn ValueSink,
+    ) -> Result<Vec<u32>, FormatError> {
+        let mut cuts = vec![Cut::Absent; self.shapes.list.len()];
+        let mut are_clear = FxHashMap::default();
+        let mut passed = Vec::new();
+        for shape in self.shapes_of(rows) {
+            passed.clear();
+            cuts[shape] = locate(&self.texts[self.shapes.list[shape].text.range()], prefix, delimiters, &mut passed);
+            for (slot, delimiter) in passed.iter().enumerate() {
                 let column = usize::from(self.shapes.slots_of(shape)[slot].column);
                 self.load_words(column)?;
-                if !*are_clear.entry((column, delimiter)).or_insert_with(|| self.is_clear_of(column, delimiter)) {
-                    cut = None;
+                if !*are_clear.entry((column, *delimiter)).or_insert_with(|| self.is_clear_of(column, delimiter)) {
+                    cuts[shape] = Cut::Doubtful;
                     break;
                 }
             }
-            reduced.push(cut);
         }
-        let rows_cut: u32 = reduced.iter().zip(&used).filter_map(|(cut, rows)| cut.as_ref().map(|_| rows)).sum();
-        (2 * rows_cut as usize > rows.len()).then(|| self.project_onto(reduced, &used, rows)).transpose()
+        self.read_cuts(rows, cuts, sink)
     }
 
     /// Whether no occurrence of `delimiter` can begin or end in a word of the column, or reach over one.
@@ -51,7 +44,7 @@ impl ColumnarFrame<'_> {
         const FOREIGN: u8 = 2;
         let mut flags = [FOREIGN; 256];
         for (at, byte) in delimiter.iter().enumerate() {
-            let holes = (0..=u8::MAX).filter(|hole| Hole::of(*hole).is_some() && Hole::can_give(&[*hole], &[*byte]));
+            let holes = (MARKER_MIN..=u8::MAX).filter(|hole| Hole::can_give(&[*hole], &[*byte]));
             for byte in holes.chain([*byte]) {
                 flags[usize::from(byte)] = flags[usize::from(byte)] & EDGE | u8::from(at == 0 || at + 1 == delimiter.len());
             }
@@ -61,31 +54,23 @@ impl ColumnarFrame<'_> {
     }
 }
 
-/// Each slot that lies before an occurrence of a delimiter, with that delimiter.
-type Passed<'a> = Vec<(usize, &'a [u8])>;
-
-/// Empties the unused captures of a shape. `None` if the prefix reaches into a slot.
-fn cut<'a>(shape: &[u8], prefix: &[u8], captures: &[Capture<'a>]) -> Option<(Reduced, Passed<'a>)> {
-    let (mut reduced, mut passed) = (Reduced { text: Vec::new(), slots: Vec::new() }, Vec::new());
-    let Some(mut rest) = shape.strip_prefix(prefix) else {
+/// Adds to `passed`, for each of the first slots, the delimiter that was searched for across it.
+fn locate<'a>(shape: &[u8], prefix: &[u8], delimiters: &[Option<&'a Finder<'_>>], passed: &mut Vec<&'a [u8]>) -> Cut {
+    if shape.is_empty() || !shape.starts_with(prefix) {
         let differs = shape.iter().zip(prefix).find(|(own, wanted)| own != wanted);
-        return differs.is_none_or(|(own, _)| *own != SLOT).then_some((reduced, passed));
-    };
-    reduced.text.extend_from_slice(prefix);
-    let mut first = 0;
-    for Capture { is_used, delimiter } in captures {
-        let found = delimiter.and_then(|delimiter| Some((memmem::find(rest, delimiter)?, delimiter)));
-        let text = &rest[..found.map_or(rest.len(), |(at, _)| at)];
-        let slots = first..first + memchr::memchr_iter(SLOT, text).count();
-        first = slots.end;
-        passed.extend(delimiter.iter().flat_map(|delimiter| slots.clone().map(move |slot| (slot, *delimiter))));
-        if *is_used {
-            reduced.text.extend_from_slice(text);
-            reduced.slots.extend(slots);
-        }
-        let Some((at, delimiter)) = found else { break };
-        reduced.text.extend_from_slice(delimiter);
-        rest = &rest[at + delimiter.len()..];
+        return if differs.is_some_and(|(own, _)| *own == SLOT) { Cut::Doubtful } else { Cut::Absent };
     }
-    Some((reduced, passed))
+    let mut next = Some(prefix.len());
+    let mut bytes = 0..0;
+    for delimiter in delimiters {
+        let Some(start) = next.take() else { return Cut::Absent };
+        bytes = start..shape.len();
+        let Some(delimiter) = *delimiter else { continue };
+        if let Some(len) = delimiter.find(&shape[start..]) {
+            bytes.end = start + len;
+            next = Some(bytes.end + delimiter.needle().len());
+        }
+        passed.extend(shape[bytes.clone()].iter().filter(|byte| **byte == SLOT).map(|_| delimiter.needle()));
+    }
+    Cut::Part { bytes, is_quoted: false }
 }

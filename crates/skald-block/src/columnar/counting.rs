@@ -20,7 +20,7 @@ pub struct Outline {
 /// Where the values of a slot are, and how they are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FieldSlot {
-    pub column: u8,
+    pub column: u16,
     pub is_quoted: bool,
 }
 
@@ -79,7 +79,7 @@ impl ColumnarFrame<'_> {
     /// If the frame is corrupt.
     pub fn each_value(
         &mut self,
-        column: u8,
+        column: u16,
         places: &[u32],
         needs_digits: bool,
         mut visit: impl FnMut(&[u8], u32),

@@ -2,11 +2,15 @@
 
 use super::dictionary::Dictionary;
 use super::piece::PieceWriter;
-use super::slots::Slots;
-use super::{COLUMNS_MAX, END, FieldName, FieldRanges, FieldValues, WORDS_MAX, has_marker, ids, unpacked_max};
-use crate::BLOCK_LINE_BYTES;
+use super::slots::{Shape, Slots};
+use super::{
+    COLUMNS_MAX, END, FieldName, FieldRanges, FieldValues, LineKind, NameHash, SEGMENTED, SLOT, WORDS_MAX, cut, field_map, has_marker, ids,
+    unpacked_max,
+};
 use crate::extent::Packer;
 use crate::wire::{put_bytes, put_varint};
+use crate::{BLOCK_LINE_BYTES, FormatVersion};
+use rustc_hash::FxHashMap;
 
 /// Larger field dictionaries are stored as separate pieces, so that readers of other fields need not decompress them.
 const FIELD_TEXT_IN_HEAD_MAX: usize = 1024;
@@ -16,18 +20,20 @@ const FIELD_TEXT_MATCH_MIN: u32 = 6;
 pub(super) struct Encoded<'a> {
     pub(super) frame: Vec<u8>,
     pub(super) pages: Vec<(FieldName, Vec<u8>)>,
+    /// With whether it is partial.
+    pub(super) field_map: Option<(Vec<u8>, bool)>,
     /// Rows that are JSON or logfmt.
     pub(super) rows_with_fields: usize,
     pub(super) ranges: Option<FieldRanges>,
     pub(super) values: Option<FieldValues<'a>>,
 }
 
-/// Encodes concatenated lines. `None` if they exceed a limit of the format. Fields get their own pages only if `has_pages`.
-pub(super) fn encode<'a>(lines: &'a [u8], ends: &[u32], packer: &mut Packer, has_pages: bool) -> Option<Encoded<'a>> {
+/// Encodes concatenated lines. `None` if they exceed a limit of the format.
+pub(super) fn encode<'a>(lines: &'a [u8], ends: &[u32], packer: &mut Packer, version: FormatVersion) -> Option<Encoded<'a>> {
     if lines.len() > BLOCK_LINE_BYTES || has_marker(lines) {
         return None;
     }
-    let Slots { shapes, rows, columns, fields } = Slots::of(lines, ends, has_pages);
+    let Slots { shapes, rows, columns, fields } = Slots::of(lines, ends, version);
     let mut are_fields = [false; COLUMNS_MAX];
     shapes
         .iter()
@@ -42,23 +48,65 @@ pub(super) fn encode<'a>(lines: &'a [u8], ends: &[u32], packer: &mut Packer, has
         pages.push((name, out.take_page()));
     }
     (shapes.len() <= WORDS_MAX).then(|| put_varint(&mut out.head, shapes.len() as u64))?;
-    for shape in &shapes {
-        out.head.push(shape.syntax.map_or(0, |syntax| syntax as u8));
-        [&shape.text[..], &[END], &shape.columns].iter().for_each(|part| out.head.extend_from_slice(part));
-    }
+    put_shapes(&mut out.head, &shapes, version);
     ids::put(&mut out, &rows, shapes.len());
     put_varint(&mut out.head, (columns.len() - pages.len()) as u64);
     columns.iter().zip(are_fields).skip(pages.len()).try_for_each(|(column, is_field)| put_column(&mut out, column, is_field))?;
     let frame = out.take_page();
 
     let columns: Vec<Vec<&[u8]>> = columns.into_iter().map(|column| column.distinct).collect();
-    (out.raw_len <= unpacked_max(lines.len())).then(|| Encoded {
+    let room = Some(unpacked_max(lines.len())).filter(|room| out.raw_len <= *room)?;
+    let kinds = line_kinds(&shapes, &rows, cut(lines, ends));
+    let names: Vec<NameHash> = pages.iter().map(|(name, _)| name.name_hash()).collect();
+    let of_fields: Vec<&[&[u8]]> =
+        columns.iter().zip(are_fields).filter_map(|(values, is_field)| is_field.then_some(&values[..])).collect();
+    Some(Encoded {
         frame,
+        field_map: if version >= FormatVersion::V5 { field_map::encode(&shapes, &rows, &kinds, &names, room, packer) } else { None },
         pages,
         rows_with_fields: shapes.iter().filter_map(|shape| shape.syntax.map(|_| shape.rows as usize)).sum(),
         ranges: FieldRanges::of(&shapes, &columns),
-        values: FieldValues::new(&shapes.iter().map(|shape| shape.syntax).collect::<Vec<_>>(), columns.concat()),
+        values: FieldValues::new(&kinds, of_fields.concat(), version as u32),
     })
+}
+
+/// The kind of each row. Only for JSON does it depend on more than the shape.
+fn line_kinds<'a>(shapes: &[Shape], rows: &[u32], lines: impl Iterator<Item = &'a [u8]>) -> Vec<LineKind> {
+    let of_shapes: Vec<LineKind> = shapes.iter().map(|shape| LineKind::of_shape(shape.syntax, &shape.text)).collect();
+    rows.iter().zip(lines).map(|(shape, line)| of_shapes[*shape as usize].narrowed_to(line)).collect()
+}
+
+fn put_shapes(head: &mut Vec<u8>, shapes: &[Shape], version: FormatVersion) {
+    let mut segments = FxHashMap::default();
+    for shape in shapes {
+        let syntax = shape.syntax.map_or(0, |syntax| syntax as u8);
+        let is_wide = shape.columns.iter().any(|column| *column > u16::from(u8::MAX));
+        if is_wide || version >= FormatVersion::V5 && shape.syntax.is_some() {
+            head.push(syntax | SEGMENTED);
+            put_segments(head, shape, &mut segments);
+        } else {
+            [&[syntax], &shape.text[..], &[END]].iter().for_each(|part| head.extend_from_slice(part));
+            head.extend(shape.columns.iter().map(|column| *column as u8));
+        }
+    }
+}
+
+/// `known` has the numbers of the segments so far, from 1.
+fn put_segments<'a>(head: &mut Vec<u8>, shape: &'a Shape, known: &mut FxHashMap<(&'a [u8], u16), u64>) {
+    put_varint(head, shape.columns.len() as u64);
+    let mut texts = shape.text.split(|byte| *byte == SLOT);
+    for (column, before) in shape.columns.iter().zip(&mut texts) {
+        let next = known.len() as u64 + 1;
+        let number = *known.entry((before, *column)).or_insert(next);
+        if number < next {
+            put_varint(head, number);
+        } else {
+            [&[0], before, &[SLOT]].iter().for_each(|part| head.extend_from_slice(part));
+            put_varint(head, u64::from(*column));
+        }
+    }
+    head.extend_from_slice(texts.next().unwrap_or_default());
+    head.push(END);
 }
 
 /// `None` if the column has too many words.

@@ -1,13 +1,13 @@
 //! Fields that have a page of their own, and the values that the filters get.
 
-use super::{FieldChoice, SLOT, Syntax, split};
+use super::{LineKind, SLOT, Syntax, split};
 use crate::filter::VALUE_BYTES_MAX;
 use crate::wire::{Reader, put_bytes};
 use crate::{Extent, FormatError};
 use std::sync::Arc;
 
 /// Maximum number of fields with their own page in a block, and the longest key path of one.
-pub(crate) const FIELD_PAGES_MAX: usize = 64;
+pub(crate) const FIELD_PAGES_MAX: usize = 512;
 pub(super) const PATH_BYTES_MAX: usize = 255;
 
 /// A field of JSON or logfmt lines.
@@ -16,6 +16,30 @@ pub struct FieldName {
     /// Its keys from the outermost object inwards, with a slot marker between them.
     pub(super) path: Box<[u8]>,
     pub(super) syntax: Syntax,
+    hash: NameHash,
+}
+
+/// A hash of the ASCII letters and digits of a name. A field's keys and the label that a parser makes of them have the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NameHash(pub(super) u16);
+
+impl NameHash {
+    /// FNV-1a, folded.
+    pub fn of(parts: &[&[u8]]) -> Self {
+        let letters = parts.iter().copied().flatten().filter(|byte| byte.is_ascii_alphanumeric());
+        let hash = letters.fold(0x811C_9DC5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
+        NameHash((hash ^ hash >> 16) as u16)
+    }
+
+    /// The hash of a field with this name and syntax.
+    pub(super) fn as_field(self, syntax: Syntax) -> Self {
+        NameHash(self.0 ^ u16::from(syntax == Syntax::Logfmt))
+    }
+
+    /// The hash of an object with this name.
+    pub(super) fn as_object(self) -> Self {
+        NameHash(!self.0)
+    }
 }
 
 /// The values of one field in a block.
@@ -26,10 +50,17 @@ pub struct FieldPage {
 }
 
 impl FieldName {
-    /// Whether [`super::ColumnarFrame::project`] may read this field.
-    pub fn is_chosen(&self, choice: &dyn FieldChoice) -> bool {
-        let keys: Vec<&[u8]> = self.path.split(|byte| *byte == SLOT).collect();
-        !choice.reduces(self.syntax) || (1..=keys.len()).any(|depth| choice.needs(&keys[..depth]))
+    pub(super) fn new(path: Box<[u8]>, syntax: Syntax) -> Self {
+        FieldName { hash: NameHash::of(&[&path]), path, syntax }
+    }
+
+    #[inline]
+    pub fn name_hash(&self) -> NameHash {
+        self.hash
+    }
+
+    pub(super) fn keys(&self) -> Vec<&[u8]> {
+        self.path.split(|byte| *byte == SLOT).collect()
     }
 
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
@@ -39,7 +70,7 @@ impl FieldName {
 
     pub(crate) fn take(reader: &mut Reader<'_>) -> Result<Self, FormatError> {
         let syntax = Syntax::numbered(reader.u8()?).ok_or_else(|| reader.malformed("a field has an unknown syntax"))?;
-        Ok(FieldName { path: reader.bytes()?.into(), syntax })
+        Ok(FieldName::new(reader.bytes()?.into(), syntax))
     }
 }
 
@@ -50,27 +81,58 @@ impl std::fmt::Display for FieldName {
     }
 }
 
-/// The field values of a block whose lines are all JSON or logfmt, and in which a plain value has only one way to be written.
+/// The field values of a block in which `json` finds no others.
 pub(crate) struct FieldValues<'a> {
-    /// Each value at least once.
+    /// Each value at least once, as it is written.
     pub(crate) distinct: Vec<&'a [u8]>,
-    pub(crate) has_json: bool,
+    /// The plain values that are written with needless escapes.
+    pub(crate) unescaped: Vec<Vec<u8>>,
+    /// Whether `logfmt` finds no others either. It finds pairs in plain text, and in the strings of JSON.
+    pub(crate) covers_logfmt: bool,
 }
 
 impl<'a> FieldValues<'a> {
-    /// `syntaxes` has those of all lines.
-    pub(super) fn new(syntaxes: &[Option<Syntax>], distinct: Vec<&'a [u8]>) -> Option<Self> {
-        let are_known = syntaxes.iter().all(Option::is_some) && !distinct.iter().any(|value| may_hide_plain_text(value));
-        are_known.then(|| FieldValues { distinct, has_json: syntaxes.contains(&Some(Syntax::Json)) })
+    /// `kinds` has those of all lines. Version 4 allows neither plain text nor needless escapes.
+    pub(super) fn new(kinds: &[LineKind], distinct: Vec<&'a [u8]>, version: u32) -> Option<Self> {
+        let mut escaped = distinct.iter().copied().filter(|value| may_hide_plain_text(value));
+        if version < 5 {
+            let are_known = kinds.iter().all(|kind| kind.syntax().is_some()) && escaped.next().is_none();
+            let covers_logfmt = kinds.iter().all(|kind| kind.syntax() == Some(Syntax::Logfmt));
+            return are_known.then(|| FieldValues { distinct, unescaped: Vec::new(), covers_logfmt });
+        }
+        if kinds.iter().any(|kind| kind.may_open_object()) {
+            return None;
+        }
+        let unescaped = escaped.filter_map(unescape).collect();
+        Some(FieldValues { distinct, unescaped, covers_logfmt: !kinds.iter().any(|kind| kind.may_have_pairs()) })
     }
 
-    pub(crate) fn of_lines(lines: &'a [u8], ends: &[u32]) -> Option<Self> {
-        let (mut syntaxes, mut values, mut slots) = (Vec::new(), Vec::new(), Vec::new());
+    pub(crate) fn of_lines(lines: &'a [u8], ends: &[u32], version: u32) -> Option<Self> {
+        let (mut kinds, mut values, mut slots) = (Vec::new(), Vec::new(), Vec::new());
         for line in super::cut(lines, ends) {
-            syntaxes.push(split::split(line, &mut slots));
-            values.extend(slots.iter().map(|slot| &line[slot.clone()]));
+            let syntax = split::split(line, &mut slots);
+            kinds.push(LineKind::of(syntax, line));
+            values.extend(slots.iter().filter(|_| syntax.is_some()).map(|slot| &line[slot.clone()]));
         }
-        FieldValues::new(&syntaxes, values)
+        FieldValues::new(&kinds, values, version)
+    }
+}
+
+/// `None` if the value has an escape other than `\/` and `\u0000` to `\u007f`.
+fn unescape(mut value: &[u8]) -> Option<Vec<u8>> {
+    let mut plain = Vec::with_capacity(value.len());
+    loop {
+        let (byte, rest) = match value {
+            [] => return Some(plain),
+            [b'\\', b'/', rest @ ..] => (b'/', rest),
+            [b'\\', b'u', b'0', b'0', high @ b'0'..=b'7', low, rest @ ..] => {
+                ((high - b'0') << 4 | char::from(*low).to_digit(16)? as u8, rest)
+            }
+            [b'\\', ..] => return None,
+            [byte, rest @ ..] => (*byte, rest),
+        };
+        plain.push(byte);
+        value = rest;
     }
 }
 

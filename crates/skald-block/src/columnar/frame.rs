@@ -19,7 +19,8 @@ pub struct ColumnarFrame<'a> {
     /// The shape of each row.
     pub(super) rows: Vec<u16>,
     pub(super) columns: Vec<Column<'a>>,
-    pub(super) has_pages: bool,
+    /// How many literals it has been searched for.
+    pub(super) searched: usize,
     /// Bytes that the pages that are not open yet may decompress to.
     room: usize,
 }
@@ -58,9 +59,9 @@ impl<'a> ColumnarFrame<'a> {
             return Err(extent.malformed("it has too many bytes for columns"));
         }
         let mut body = Body { reader, room: unpacked_max(extent.raw_len as usize) };
-        let texts = body.head()?.open(&extent, unpacker)?.into_owned();
+        let mut texts = body.head()?.open(&extent, unpacker)?.into_owned();
         let mut head = extent.reader(&texts);
-        let shapes = Shapes::take(&mut head, &texts)?;
+        let (shapes, segmented) = Shapes::take(&mut head, &texts, unpacked_max(extent.raw_len as usize))?;
         let rows = StoredIds::take(shapes.list.len(), &mut head, &mut body)?.open(frame.rows as usize, &extent, unpacker)?;
         let mut columns: Vec<_> = fields.iter().map(|field| Column::new(Words::InPage(&field.extent, stored(&field.extent)))).collect();
         for _ in 0..head.at_most(COLUMNS_MAX.saturating_sub(fields.len()), "it has too many columns")? {
@@ -68,16 +69,8 @@ impl<'a> ColumnarFrame<'a> {
         }
         head.finish()?;
         body.reader.finish()?;
-        let mut frame = ColumnarFrame {
-            extent,
-            unpacker,
-            texts,
-            shapes: Rc::new(shapes),
-            rows,
-            columns,
-            has_pages: !fields.is_empty(),
-            room: body.room,
-        };
+        texts.extend_from_slice(&segmented);
+        let mut frame = ColumnarFrame { extent, unpacker, texts, shapes: Rc::new(shapes), rows, columns, searched: 0, room: body.room };
         frame.count_values().ok_or_else(|| extent.malformed("shapes do not fit their columns"))?;
         Ok(frame)
     }
@@ -92,16 +85,8 @@ impl<'a> ColumnarFrame<'a> {
     ) -> Result<Self, FormatError> {
         let (texts, mut shapes) = (vec![SLOT], Shapes::default());
         shapes.push(None, &texts, 0..1);
-        let mut frame = ColumnarFrame {
-            extent,
-            unpacker,
-            texts,
-            shapes: Rc::new(shapes),
-            rows: vec![0; rows],
-            columns: Vec::new(),
-            has_pages: true,
-            room,
-        };
+        let mut frame =
+            ColumnarFrame { extent, unpacker, texts, shapes: Rc::new(shapes), rows: vec![0; rows], columns: Vec::new(), searched: 0, room };
         frame.columns = vec![Column { len: rows, ..frame.open_page(&extent, page)? }];
         Ok(frame)
     }

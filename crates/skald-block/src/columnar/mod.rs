@@ -6,22 +6,23 @@
 //! stored as numbers.
 //!
 //! Shapes and words are much smaller than the text. [`ColumnarFrame`] searches them instead of the lines, and assembles only the requested
-//! rows or fields. The column of a frequent field, and that of each metadata name, is a **page** that can be read alone. The byte layout is in `docs/formats/columnar-lines.md`.
+//! rows. [`LineColumns`] reads single fields. The column of a frequent field, and that of each metadata name, is a **page** that can be read alone. The byte layout is in `docs/formats/columnar-lines.md`.
 
 mod captures;
 mod counting;
 mod dictionary;
 mod encode;
 mod field;
+mod field_map;
 mod frame;
 mod ids;
 mod kinds;
-mod literals;
+mod line_columns;
+mod line_kind;
 mod metadata;
 mod numbers;
 mod pattern;
 mod piece;
-mod project;
 mod ranges;
 mod render;
 mod search;
@@ -31,19 +32,23 @@ mod split;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod vector;
 mod writer;
 
-pub use captures::Capture;
 pub use counting::{FieldSlot, Outline};
 pub(crate) use field::{FIELD_PAGES_MAX, FieldValues};
-pub use field::{FieldName, FieldPage};
+pub use field::{FieldName, FieldPage, NameHash};
+pub use field_map::FieldMapPage;
 pub use frame::ColumnarFrame;
 pub use kinds::{Hole, Likeness};
+pub use line_columns::{FieldQuery, LineColumns};
+pub use line_kind::LineKind;
 pub(crate) use metadata::MetadataPage;
-pub use project::{FieldChoice, Projection};
 pub use ranges::FieldRanges;
 pub use render::Text;
+pub use search::Match;
 pub use syntax::Syntax;
+pub use vector::{ABSENT, Cut, DOUBTFUL, ValueSink};
 pub(crate) use writer::{ColumnarLines, ColumnarWriter};
 
 /// Bytes from this value up are markers. They never occur in UTF-8; lines that contain one make the frame fall back to text.
@@ -56,11 +61,13 @@ const LOWER_HEX: u8 = 0xFC;
 const DECIMAL: u8 = 0xFD;
 /// Ends a shape or a word.
 const END: u8 = 0xFE;
-/// Stands for a value in a shape.
-const SLOT: u8 = 0xFF;
+/// Stands for a value in a shape. In plain text that is a token of letters, digits and `. : - _ / ,` with a digit or a `/`.
+pub const SLOT: u8 = 0xFF;
 
 /// Maximum number of columns per frame.
-const COLUMNS_MAX: usize = 256;
+const COLUMNS_MAX: usize = 768;
+/// Added to the syntax of a shape that is stored as segments.
+const SEGMENTED: u8 = 0x80;
 /// Maximum number of shapes per frame, and of words per column.
 const WORDS_MAX: usize = 1 << 16;
 

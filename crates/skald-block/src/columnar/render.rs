@@ -26,7 +26,7 @@ impl Text {
 }
 
 /// The values of a column that are needed.
-enum ValueSelection {
+pub(super) enum ValueSelection {
     All,
     /// Ascending indices.
     Some(Vec<u32>),
@@ -48,11 +48,29 @@ impl ColumnarFrame<'_> {
         Ok(text)
     }
 
+    /// A line for every row. Those that are not among `rows`, which must ascend, may be empty.
+    ///
+    /// # Errors
+    /// If the frame is corrupt.
+    pub fn aligned_lines(&mut self, rows: &[u32]) -> Result<Text, FormatError> {
+        if rows.len() > self.rows.len() / 2 {
+            // Selecting this many rows costs more than it saves.
+            return self.all_lines();
+        }
+        let text = self.lines(rows)?;
+        let (mut ends, mut last) = (Vec::with_capacity(self.rows.len()), 0);
+        for (row, end) in rows.iter().zip(text.ends) {
+            ends.resize(*row as usize, std::mem::replace(&mut last, end));
+        }
+        ends.resize(self.rows.len(), last);
+        Ok(Text { bytes: text.bytes, ends })
+    }
+
     pub(crate) fn all_lines(&mut self) -> Result<Text, FormatError> {
         self.lines(&(0..self.rows.len() as u32).collect::<Vec<_>>())
     }
 
-    /// Renders rows with the shapes in `view`, which are the frame's own or reduced ones.
+    /// Renders rows with the shapes in `view`, which are the frame's own or parts of them.
     pub(super) fn render(&mut self, view: &Shapes, rows: &[u32]) -> Result<Text, FormatError> {
         let (mut values, mut next) = (Vec::new(), [0; COLUMNS_MAX]);
         let mut room = ByteAllowance(u64::from(self.extent.raw_len));
@@ -181,14 +199,14 @@ impl ByteAllowance {
 }
 
 /// How often each word of a column occurs, and which occurrences are picked.
-struct Occurrences {
-    counts: Vec<u32>,
+pub(super) struct Occurrences {
+    pub(super) counts: Vec<u32>,
     /// The first list has each word's offset in the second. `None` if all are picked.
     picked: Option<(Vec<u32>, Vec<u32>)>,
 }
 
 impl Occurrences {
-    fn of(ids: &[u16], words: usize, picks: &ValueSelection) -> Self {
+    pub(super) fn of(ids: &[u16], words: usize, picks: &ValueSelection) -> Self {
         let ValueSelection::Some(places) = picks else { return Occurrences { counts: counts(ids, words), picked: None } };
         let mut starts = vec![0; words + 2];
         places.iter().for_each(|place| starts[usize::from(ids[*place as usize]) + 2] += 1);
@@ -205,7 +223,7 @@ impl Occurrences {
         Occurrences { counts, picked: Some((starts, picked)) }
     }
 
-    fn picked(&self, id: usize) -> Option<&[u32]> {
+    pub(super) fn picked(&self, id: usize) -> Option<&[u32]> {
         self.picked.as_ref().map(|(starts, picked)| &picked[starts[id] as usize..starts[id + 1] as usize])
     }
 }

@@ -10,55 +10,54 @@ use memchr::memmem::Finder;
 use rustc_hash::FxHashMap;
 
 /// Beyond this many literals, assembling all lines is faster than searching.
-pub(super) const LITERALS_MAX: usize = 8;
+const LITERALS_MAX: usize = 8;
 
-/// A flag per row; `None` means that all are candidates.
-type Candidates = Option<Vec<bool>>;
-
-/// Whether a row contains a literal.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Match {
+/// Whether a row matches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Match {
     No,
     Maybe,
     Certain,
 }
 
 impl ColumnarFrame<'_> {
-    /// Flags the rows that may match `query`; `None` if all may. Metadata conditions count as true.
+    /// Whether each row matches `query`; `None` if all may. Metadata conditions may hold for any row.
     ///
     /// # Errors
     /// If the frame is corrupt.
-    pub fn candidates(&mut self, query: &FilterQuery) -> Result<Candidates, FormatError> {
-        self.search(query, &mut { LITERALS_MAX })
+    pub fn matches(&mut self, query: &FilterQuery) -> Result<Option<Vec<Match>>, FormatError> {
+        let mut left = LITERALS_MAX - self.searched;
+        let found = self.search(query, &mut left);
+        self.searched = LITERALS_MAX - left;
+        found
     }
 
-    fn search(&mut self, query: &FilterQuery, left: &mut usize) -> Result<Candidates, FormatError> {
+    fn search(&mut self, query: &FilterQuery, left: &mut usize) -> Result<Option<Vec<Match>>, FormatError> {
         match query {
             FilterQuery::And(all) => {
-                let mut found: Candidates = None;
+                let mut found: Option<Vec<Match>> = None;
                 let has_long = all.iter().any(|one| !is_short(one));
                 for one in all.iter().filter(|one| !has_long || !is_short(one)) {
-                    found = match (found, self.search(one, left)?) {
-                        (Some(one), Some(two)) => Some(one.into_iter().zip(two).map(|(one, two)| one & two).collect()),
-                        (one, two) => one.or(two),
-                    };
-                    if found.as_ref().is_some_and(|found| !found.contains(&true)) {
+                    let Some(more) = self.search(one, left)? else { continue };
+                    let found = found.get_or_insert_with(|| vec![Match::Maybe; more.len()]);
+                    found.iter_mut().zip(more).for_each(|(found, more)| *found = more.min(*found));
+                    if !found.contains(&Match::Maybe) {
                         break;
                     }
                 }
                 Ok(found)
             }
             FilterQuery::Or(any) if any.len() <= *left => {
-                let mut found = vec![false; self.rows.len()];
+                let mut found = vec![Match::No; self.rows.len()];
                 for one in any {
                     let Some(more) = self.search(one, left)? else { return Ok(None) };
-                    found.iter_mut().zip(more).for_each(|(found, more)| *found |= more);
+                    found.iter_mut().zip(more).for_each(|(found, more)| *found = more.max(*found));
                 }
                 Ok(Some(found))
             }
             FilterQuery::Contains { literal, ignore_case } if *left > 0 && !literal.is_empty() => {
                 *left -= 1;
-                Ok(self.search_literal(literal, *ignore_case)?.map(|rows| rows.into_iter().map(|row| row != Match::No).collect()))
+                self.search_literal(literal, *ignore_case)
             }
             FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } | FilterQuery::FieldEquals { .. } => {
                 Ok(None)
@@ -67,7 +66,7 @@ impl ColumnarFrame<'_> {
     }
 
     /// The result for each row; `None` if shapes and words cannot tell.
-    pub(super) fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Option<Vec<Match>>, FormatError> {
+    fn search_literal(&mut self, literal: &[u8], ignore_case: bool) -> Result<Option<Vec<Match>>, FormatError> {
         (0..self.columns.len()).try_for_each(|column| self.load_words(column))?;
         // The Kelvin sign and the long s case-fold to ASCII letters.
         let has = |letter: &str| memchr::memmem::find(&self.texts, letter.as_bytes()).is_some();

@@ -1,6 +1,6 @@
 //! The reader's representation of shapes.
 
-use super::{END, SLOT, Syntax, WORDS_MAX};
+use super::{COLUMNS_MAX, END, SEGMENTED, SLOT, Syntax, WORDS_MAX};
 use crate::FormatError;
 use crate::wire::Reader;
 use std::ops::Range;
@@ -26,7 +26,7 @@ impl Span {
 pub(super) struct Slot {
     /// Static text in front of the value.
     pub(super) before: Span,
-    pub(super) column: u8,
+    pub(super) column: u16,
     /// Its index among the stored shape's slots.
     pub(super) place: u32,
 }
@@ -41,7 +41,7 @@ pub(super) struct Shape {
     slots: Range<usize>,
 }
 
-/// A frame's shapes, either complete or reduced to some fields.
+/// A frame's shapes, either complete or cut to one value.
 #[derive(Default)]
 pub(super) struct Shapes {
     pub(super) list: Vec<Shape>,
@@ -49,18 +49,42 @@ pub(super) struct Shapes {
 }
 
 impl Shapes {
-    /// Parses the shapes from `reader`, which must be reading `head`.
-    pub(super) fn take(reader: &mut Reader<'_>, head: &[u8]) -> Result<Self, FormatError> {
+    /// Parses the shapes from `reader`, which must be reading `head`. Also returns the text of those that are stored as segments, up to
+    /// `room` bytes, which the caller must append to the head.
+    pub(super) fn take(reader: &mut Reader<'_>, head: &[u8], room: usize) -> Result<(Self, Vec<u8>), FormatError> {
         let mut shapes = Shapes::default();
+        let mut segments = Segments { known: Vec::new(), text: Vec::new(), offset: head.len(), room };
         for _ in 0..reader.at_most(WORDS_MAX, "it has too many shapes")? {
-            let syntax = Syntax::numbered(reader.u8()?);
+            let first = reader.u8()?;
+            let syntax = Syntax::numbered(first & !SEGMENTED);
+            if first & SEGMENTED != 0 {
+                shapes.take_segmented(syntax, reader, &mut segments)?;
+                continue;
+            }
             let start = head.len() - reader.rest().len();
             let len = memchr::memchr(END, reader.rest()).ok_or_else(|| reader.malformed("a shape does not end"))?;
             reader.take(len + 1)?;
             let slots = shapes.push(syntax, head, start..start + len);
-            reader.take(slots.len())?.iter().zip(slots).for_each(|(column, slot)| slot.column = *column);
+            reader.take(slots.len())?.iter().zip(slots).for_each(|(column, slot)| slot.column = u16::from(*column));
         }
-        Ok(shapes)
+        Ok((shapes, segments.text))
+    }
+
+    fn take_segmented<'a>(
+        &mut self,
+        syntax: Option<Syntax>,
+        reader: &mut Reader<'a>,
+        segments: &mut Segments<'a>,
+    ) -> Result<(), FormatError> {
+        let (first, start) = (self.slots.len(), segments.offset + segments.text.len());
+        for place in 0..reader.count()? as u32 {
+            let (before, column) = segments.take(reader)?;
+            self.slots.push(Slot { before: segments.append(before), column, place });
+            segments.text.push(SLOT);
+        }
+        let tail = segments.append(static_text(reader)?);
+        self.list.push(Shape { syntax, tail, text: Span::of(start..tail.range().end), slots: first..self.slots.len() });
+        Ok(())
     }
 
     /// Adds the shape at `texts[text]`. The caller assigns columns to the returned slots.
@@ -77,4 +101,40 @@ impl Shapes {
     pub(super) fn slots_of(&self, shape: usize) -> &[Slot] {
         &self.slots[self.list[shape].slots.clone()]
     }
+}
+
+/// A **segment** is a slot's column and the static text before it. Shapes with the same keys in another order share most of theirs.
+struct Segments<'a> {
+    known: Vec<(&'a [u8], u16)>,
+    /// The shapes so far, which will lie at `offset` in the frame's texts.
+    text: Vec<u8>,
+    offset: usize,
+    room: usize,
+}
+
+impl<'a> Segments<'a> {
+    #[inline]
+    fn take(&mut self, reader: &mut Reader<'a>) -> Result<(&'a [u8], u16), FormatError> {
+        if self.text.len() > self.room {
+            return Err(reader.malformed("shapes are longer than their lines allow"));
+        }
+        if let Some(earlier) = reader.at_most(self.known.len(), "a shape has an unknown segment")?.checked_sub(1) {
+            return Ok(self.known[earlier]);
+        }
+        let segment = (static_text(reader)?, reader.at_most(COLUMNS_MAX - 1, "a shape has an unknown column")? as u16);
+        self.known.push(segment);
+        Ok(segment)
+    }
+
+    #[inline]
+    fn append(&mut self, text: &[u8]) -> Span {
+        let start = self.offset + self.text.len();
+        self.text.extend_from_slice(text);
+        Span::of(start..start + text.len())
+    }
+}
+
+fn static_text<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], FormatError> {
+    let len = memchr::memchr2(END, SLOT, reader.rest()).ok_or_else(|| reader.malformed("a shape does not end"))?;
+    Ok(&reader.take(len + 1)?[..len])
 }

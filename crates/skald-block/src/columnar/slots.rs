@@ -3,18 +3,22 @@
 use super::dictionary::storage_order;
 use super::field::{FIELD_PAGES_MAX, PATH_BYTES_MAX};
 use super::{COLUMNS_MAX, FieldName, SLOT, Syntax, cut, split};
+use crate::FormatVersion;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 
 /// Minimum number of values for a separate column: for text tokens, and for fields, which queries select by name.
 const TOKENS_MIN: usize = 128;
 const FIELDS_MIN: usize = 16;
+/// The most frequent fields get a page. From version 5 on, so do others that a quarter of the rows have, with at least so many values.
+const FREQUENT_PAGES: usize = 64;
+const PAGE_VALUES_MIN: usize = 32;
 
 pub(super) struct Shape {
     pub(super) syntax: Option<Syntax>,
     pub(super) text: Box<[u8]>,
     /// The column of each slot.
-    pub(super) columns: Vec<u8>,
+    pub(super) columns: Vec<u16>,
     pub(super) rows: u32,
 }
 
@@ -33,7 +37,7 @@ pub(super) struct Slots<'a> {
 /// What decides a slot's column.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum SlotKind {
-    Field(FieldName),
+    Field(Box<[u8]>, Syntax),
     /// A token, by a hash of the text before it.
     Token(u64),
     /// A field with a very long name.
@@ -41,8 +45,7 @@ enum SlotKind {
 }
 
 impl<'a> Slots<'a> {
-    /// Fields get their own pages only if `has_pages`.
-    pub(super) fn of(lines: &'a [u8], ends: &[u32], has_pages: bool) -> Self {
+    pub(super) fn of(lines: &'a [u8], ends: &[u32], version: FormatVersion) -> Self {
         let (mut numbers, mut rows) = (FxHashMap::<Box<[u8]>, u32>::default(), Vec::with_capacity(ends.len()));
         let (mut values, mut slots, mut text) = (Vec::with_capacity(lines.len() / 16), Vec::new(), Vec::new());
         for line in cut(lines, ends) {
@@ -71,7 +74,7 @@ impl<'a> Slots<'a> {
             rows: counts[at],
         };
         let mut shapes: Vec<Shape> = order.into_iter().map(shape).collect();
-        let fields = assign_columns(&mut shapes, rows.len(), if has_pages { FIELD_PAGES_MAX } else { 0 });
+        let fields = assign_columns(&mut shapes, rows.len(), version);
         let mut lens = [0; COLUMNS_MAX];
         shapes.iter().for_each(|shape| shape.columns.iter().for_each(|column| lens[usize::from(*column)] += shape.rows as usize));
         let mut columns: Vec<_> = lens.iter().take_while(|len| **len > 0).map(|len| Vec::with_capacity(*len)).collect();
@@ -84,11 +87,11 @@ impl<'a> Slots<'a> {
 }
 
 /// Gives each of the most frequent kinds of value its own column. The rest share the last column. Returns the fields of the first columns.
-fn assign_columns(shapes: &mut [Shape], rows: usize, fields_max: usize) -> Vec<FieldName> {
+fn assign_columns(shapes: &mut [Shape], rows: usize, version: FormatVersion) -> Vec<FieldName> {
     let (mut numbers, mut weights) = (FxHashMap::<SlotKind, usize>::default(), Vec::new());
     let mut number = |kind: SlotKind, shape: &Shape| {
         let weight = match kind {
-            SlotKind::Field(_) => TOKENS_MIN / FIELDS_MIN,
+            SlotKind::Field(..) => TOKENS_MIN / FIELDS_MIN,
             SlotKind::Token(_) => 1,
             SlotKind::Rare => 0,
         };
@@ -102,21 +105,31 @@ fn assign_columns(shapes: &mut [Shape], rows: usize, fields_max: usize) -> Vec<F
     let enough = TOKENS_MIN.min(rows / 2).max(1);
     let mut frequent: Vec<(SlotKind, usize)> = numbers.into_iter().filter(|(_, number)| weights[*number] >= enough).collect();
     frequent.sort_unstable_by_key(|(_, number)| (Reverse(weights[*number]), *number));
-    frequent.truncate(COLUMNS_MAX - 1);
+    let common = PAGE_VALUES_MIN.max(rows / 4) * (TOKENS_MIN / FIELDS_MIN);
+    let is_common = |(kind, number): &&(SlotKind, usize)| matches!(kind, SlotKind::Field(..)) && weights[*number] >= common;
+    let fields_max = match version {
+        FormatVersion::V3 => 0,
+        FormatVersion::V4 => FREQUENT_PAGES,
+        FormatVersion::V5 => frequent.iter().filter(is_common).count().clamp(FREQUENT_PAGES, FIELD_PAGES_MAX),
+    };
+    frequent.truncate(usize::from(u8::MAX) + fields_max.saturating_sub(FREQUENT_PAGES));
     let mut room = 0..fields_max;
-    let mut paged: Vec<_> = frequent.extract_if(.., |(kind, _)| matches!(kind, SlotKind::Field(_)) && room.next().is_some()).collect();
+    let mut paged: Vec<_> = frequent.extract_if(.., |(kind, _)| matches!(kind, SlotKind::Field(..)) && room.next().is_some()).collect();
     paged.sort_unstable();
-    let mut columns = vec![(paged.len() + frequent.len()) as u8; weights.len()];
-    paged.iter().chain(&frequent).zip(0..u8::MAX).for_each(|((_, number), column)| columns[*number] = column);
+    let mut columns = vec![(paged.len() + frequent.len()) as u16; weights.len()];
+    paged.iter().chain(&frequent).zip(0..).for_each(|((_, number), column)| columns[*number] = column);
     shapes.iter_mut().zip(of_shapes).for_each(|(shape, kinds)| shape.columns = kinds.into_iter().map(|kind| columns[kind]).collect());
-    paged.into_iter().filter_map(|(kind, _)| if let SlotKind::Field(name) = kind { Some(name) } else { None }).collect()
+    paged
+        .into_iter()
+        .filter_map(|(kind, _)| if let SlotKind::Field(path, syntax) = kind { Some(FieldName::new(path, syntax)) } else { None })
+        .collect()
 }
 
 fn kinds(shape: &Shape) -> Vec<SlotKind> {
     let Some(syntax) = shape.syntax else { return split::contexts(&shape.text).into_iter().map(SlotKind::Token).collect() };
     let kind = |path: &[&[u8]]| match path.iter().map(|key| key.len() + 1).sum::<usize>() {
         len if len > PATH_BYTES_MAX + 1 => SlotKind::Rare,
-        _ => SlotKind::Field(FieldName { path: path.join(&SLOT).into(), syntax }),
+        _ => SlotKind::Field(path.join(&SLOT).into(), syntax),
     };
     let mut kinds = Vec::new();
     syntax.fields(&shape.text, |field| kinds.extend(field.slot.map(|_| kind(field.path))));

@@ -1,4 +1,4 @@
-//! Decides which bytes of a line are values, and which values share a column. Any choice is lossless; a good one compresses better.
+//! Decides which bytes of a line are values, and which values share a column. Readers rely on what a token is.
 
 use super::Syntax;
 use std::ops::Range;

@@ -26,6 +26,7 @@ pub(super) struct Field<'p, 'a> {
 }
 
 impl Syntax {
+    #[inline]
     pub(super) fn numbered(number: u8) -> Option<Syntax> {
         [Syntax::Json, Syntax::Logfmt].into_iter().find(|syntax| *syntax as u8 == number)
     }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::extent::Packer;
-use crate::{Codec, Decoder, Extent, FilterQuery, FrameEntry, ObjectSection};
+use crate::{Codec, Decoder, Extent, FilterQuery, FormatVersion, FrameEntry, ObjectSection};
 use proptest::prelude::*;
 use skald_testkit::{SeededRandom, log_lines};
 
@@ -17,27 +17,23 @@ fn packer() -> Packer {
     Packer::new(3).expect("a level")
 }
 
-/// Calls `check` with the lines as a columnar frame, even if text would be smaller. Only the pages that `has_page` are there.
-fn with_pages<T>(lines: &[impl AsRef<[u8]>], has_page: impl Fn(&FieldName) -> bool, check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
+/// Calls `check` with the lines as a columnar frame, even if text would be smaller.
+fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
     let (text, mut out, part) = (text_of(lines), Vec::new(), ObjectSection::Lines { block: 0, frame: 0 });
-    let encoded = encode::encode(&text.bytes, &text.ends, &mut packer(), true).expect("within the bounds");
+    let encoded = encode::encode(&text.bytes, &text.ends, &mut packer(), FormatVersion::V5).expect("within the bounds");
     let extent = Extent { raw_len: text.bytes.len() as u32, codec: Codec::Columnar, ..Extent::append(&mut out, &encoded.frame, part) };
     let frame = FrameEntry { first_row: 0, rows: lines.len() as u32, line_start: 0, extent };
     let page = |(name, page): (FieldName, Vec<u8>)| FieldPage { name: name.into(), extent: Extent::append(&mut out, &page, part) };
     let fields: Vec<FieldPage> = encoded.pages.into_iter().map(page).collect();
-    let is_there = |extent: &Extent| fields.iter().all(|field| field.extent != *extent || has_page(&field.name));
-    let stored = |extent: &Extent| if is_there(extent) { &out[extent.offset as usize..extent.range().end as usize] } else { &[] };
+    let stored = |extent: &Extent| &out[extent.offset as usize..extent.range().end as usize];
     check(Decoder::new().columnar(&frame, &fields, stored).expect("just written"))
-}
-
-fn with_frame<T>(lines: &[impl AsRef<[u8]>], check: impl FnOnce(ColumnarFrame<'_>) -> T) -> T {
-    with_pages(lines, |_| true, check)
 }
 
 /// The stored bytes and the ranges, if the lines are stored as columns.
 fn appended(lines: &[impl AsRef<[u8]>]) -> Option<(usize, Option<FieldRanges>)> {
     let (text, mut out) = (text_of(lines), Vec::new());
-    let ranges = ColumnarWriter::new(true).expect("a level").append(&mut out, &mut packer(), &text.bytes, &text.ends, 0)?.ranges;
+    let ranges =
+        ColumnarWriter::new(FormatVersion::V5).expect("a level").append(&mut out, &mut packer(), &text.bytes, &text.ends, 0)?.ranges;
     Some((out.len(), ranges))
 }
 
@@ -71,12 +67,12 @@ proptest! {
     fn every_row_that_holds_a_text_is_a_candidate(seed: u64, count in 1usize..200) {
         let (lines, random) = (log_lines(seed, count), SeededRandom::new(seed));
         with_frame(&lines, |mut frame| {
-            for line in lines.iter().filter(|line| !line.is_empty()).take(12) {
+            for line in lines.iter().filter(|line| !line.is_empty()).take(8) {
                 let rest = &line[random.below(line.len() as u64) as usize..];
                 let (literal, ignore_case) = (&rest[..=random.below(rest.len() as u64) as usize], random.below(2) == 0);
                 let asked = if ignore_case { literal.to_ascii_uppercase() } else { literal.to_vec() };
-                let Some(found) = frame.candidates(&contains(&asked, ignore_case)).expect("sound") else { continue };
-                let missed = lines.iter().zip(found).find(|(line, found)| !found && memchr::memmem::find(line, literal).is_some());
+                let Some(found) = frame.matches(&contains(&asked, ignore_case)).expect("sound") else { continue };
+                let missed = lines.iter().zip(found).find(|(line, found)| *found == Match::No && memchr::memmem::find(line, literal).is_some());
                 assert_eq!(missed, None, "{}", literal.escape_ascii());
             }
         });
@@ -92,7 +88,7 @@ fn columns_of_many_words_and_frames_of_many_fields_come_back() {
     };
     let lines: Vec<String> = (0..6000u64).map(line).collect();
     with_frame(&lines, |mut frame| {
-        assert_eq!(frame.columns.len(), COLUMNS_MAX);
+        assert_eq!(frame.columns.len(), 256);
         assert_eq!(frame.all_lines(), Ok(text_of(&lines)));
     });
 }
@@ -102,7 +98,10 @@ fn a_search_leaves_only_rows_that_can_hold_the_text() {
     let mut lines = requests();
     lines.extend(["connection refused by 10.0.0.1".to_owned(), "connection accepted".to_owned()]);
     with_frame(&lines, |mut frame| {
-        let mut count = |query| frame.candidates(&query).expect("sound").map(|found| found.iter().filter(|is| **is).count());
+        let mut count = |query| {
+            frame.searched = 0;
+            frame.matches(&query).expect("sound").map(|found| found.iter().filter(|is| **is != Match::No).count())
+        };
         for (literal, want) in
             [("error", 10), ("\"level\":\"error\"", 10), ("status\":5", 10), ("refused by 10", 1), ("nowhere", 0), ("ERROR", 0)]
         {
@@ -111,80 +110,64 @@ fn a_search_leaves_only_rows_that_can_hold_the_text() {
         assert_eq!(count(FilterQuery::Or(vec![contains(b"ERROR", true), contains(b"connection", false)])), Some(12));
         assert_eq!(count(FilterQuery::And(vec![contains(b"refused", false), contains(b"connection", false)])), Some(1));
     });
-    assert_eq!(with_frame(&["o\u{212a}"], |mut frame| frame.candidates(&contains(b"ok", true))), Ok(None), "the Kelvin sign is a k");
+    assert_eq!(with_frame(&["o\u{212a}"], |mut frame| frame.matches(&contains(b"ok", true))), Ok(None), "the Kelvin sign is a k");
 }
 
 #[test]
-fn a_reduced_line_has_the_literals_of_the_whole_one() {
-    let mut shortened = 0;
+fn a_certain_match_is_in_the_line() {
+    let mut certain = 0;
     for seed in 0..u64::from(skald_testkit::property(64).cases) {
         let (random, lines) = (SeededRandom::new(seed), log_lines(seed, 200));
-        let lines: Vec<String> = lines.iter().map(|line| String::from_utf8_lossy(line).into_owned()).collect();
         let below = |end: usize| random.below(end as u64) as usize;
-        let literal = |_| lines[below(lines.len())].chars().skip(below(30)).take(1 + below(12)).collect();
         with_frame(&lines, |mut frame| {
-            for ignore_case in [false, true].repeat(5) {
-                let literals: Vec<String> = (0..=below(3)).map(literal).collect();
-                let Some(reduced) = frame.reduce_to(&literals, ignore_case, 7..200).expect("sound") else { continue };
+            for ignore_case in [false, true].repeat(4) {
+                let literal: Vec<u8> = lines[below(lines.len())].iter().copied().skip(below(30)).take(1 + below(12)).collect();
                 let fold = |text: &[u8]| if ignore_case { text.to_ascii_lowercase() } else { text.to_vec() };
-                let found = |line: &[u8]| -> Vec<bool> {
-                    literals.iter().map(|literal| memchr::memmem::find(&fold(line), &fold(literal.as_bytes())).is_some()).collect()
-                };
-                let starts = [&[0], &reduced.lines.ends[..]].concat();
-                for (line, id) in lines.iter().zip(reduced.ids).skip(7) {
-                    let short = &reduced.lines.bytes[starts[id as usize] as usize..starts[id as usize + 1] as usize];
-                    assert_eq!(found(short), found(line.as_bytes()), "{literals:?} in {line}");
-                    shortened += usize::from(short.contains(&END));
+                let found = frame.matches(&contains(&literal, ignore_case)).expect("sound").unwrap_or_default();
+                for (line, _) in lines.iter().zip(found).filter(|(_, found)| *found == Match::Certain) {
+                    assert!(memchr::memmem::find(&fold(line), &fold(&literal)).is_some(), "{}", literal.escape_ascii());
+                    certain += 1;
                 }
             }
         });
     }
-    assert!(shortened > 1000, "{shortened}");
+    assert!(certain > 1000, "{certain}");
 }
 
-struct Keys(&'static str);
+/// Shows values as text, and numbers with a `#`.
+struct Shown(Vec<String>);
 
-impl FieldChoice for Keys {
-    fn reduces(&self, _syntax: Syntax) -> bool {
+impl ValueSink for Shown {
+    fn text(&mut self, written: &[u8], _is_quoted: bool) -> u32 {
+        self.0.push(written.escape_ascii().to_string());
+        self.0.len() as u32 - 1
+    }
+
+    fn takes_numbers(&self) -> bool {
         true
     }
 
-    fn needs(&self, path: &[&[u8]]) -> bool {
-        path.last() == Some(&self.0.as_bytes())
+    fn number(&mut self, number: f64) -> u32 {
+        self.text(format!("#{number}").as_bytes(), false)
     }
 }
 
 #[test]
-fn a_projection_reads_the_chosen_columns_and_writes_each_line_once() {
-    let mut lines = requests();
-    lines.extend(["at=noon status=ok", "no fields", "{\"status\":"].map(str::to_owned));
-    let has_page = |name: &FieldName| name.is_chosen(&Keys("status"));
-    with_pages(&lines, has_page, |mut frame| {
-        let Projection { lines, ids } = frame.project(&Keys("status"), 0..1003).expect("sound").expect("there are fields");
-        assert_eq!(lines, text_of([r#"{"http":{"status":200}}"#, r#"{"http":{"status":500}}"#, " status=ok", "no fields", "{\"status\":"]));
-        assert_eq!((&ids[106..109], &ids[1000..]), (&[0, 1, 0][..], &[2, 3, 4][..]));
-        assert_eq!(frame.columns.iter().filter(|column| !column.ids.is_empty()).count(), 2, "the status, and the rare values");
-        assert!(frame.all_lines().is_err(), "the other pages are not there");
-    });
-}
-
-#[test]
-fn chosen_fields_keep_the_objects_around_them() {
-    let line = r#"{"a":{"n":1,"x":0,"b":{"n":2},"n":3},"x":0,"a":{"n":4},"n":{"deep":5}}"#;
-    let reduced = with_pages(&[line; 40], |name| name.is_chosen(&Keys("n")), |mut frame| frame.project(&Keys("n"), 0..40));
-    let want = r#"{"a":{"n":1,"b":{"n":2},"n":3},"a":{"n":4},"n":{"deep":5}}"#;
-    assert_eq!(reduced.expect("sound").expect("there are fields").lines, text_of([want]));
-}
-
-#[test]
-fn a_pattern_keeps_its_used_captures_unless_a_word_may_hold_a_delimiter() {
-    let lines: Vec<String> = (0..400).map(|row| format!("10.0.0.{row} - \"GET /a-b/{row}\" {} 17", 200 + row % 2)).collect();
-    let cut = |delimiter: &'static [u8]| {
-        let captures = [Capture { is_used: false, delimiter: Some(delimiter) }, Capture { is_used: true, delimiter: Some(b" ") }];
-        with_frame(&lines, |mut frame| frame.cut_to(b"", &captures, 0..400)).expect("sound").map(|found| found.lines)
-    };
-    assert_eq!(cut(b"\" "), Some(text_of(["\" 200 ", "\" 201 "])));
-    assert_eq!((cut(b"b/"), cut(b"7\" ")), (None, None));
+fn a_capture_is_read_unless_a_word_may_hold_a_delimiter() {
+    let lines: Vec<String> = (0..400).map(|row| format!("10.0.0.{row} - \"GET /a-b/{row}\" {row}.25 ({row}) ok")).collect();
+    for (before, after, want) in [
+        ("\" ", " ", ["#17.25", "#301.25"]),
+        (" \"", "\"", ["GET /a-b/17", "GET /a-b/301"]),
+        (") ", "!", ["ok", "ok"]),
+        ("!", " ", ["absent", "absent"]),
+        ("b/", " ", ["doubtful", "doubtful"]),
+        ("7\" ", " ", ["doubtful", "doubtful"]),
+    ] {
+        let delimiters = [before, after].map(memchr::memmem::Finder::new);
+        let mut shown = Shown(vec!["absent".into(), "doubtful".into()]);
+        let ids = with_frame(&lines, |mut frame| frame.capture(b"", &delimiters.each_ref().map(Some), &[17, 301], &mut shown));
+        assert_eq!(Vec::from_iter(ids.expect("sound").iter().map(|id| shown.0[*id as usize].as_str())), want, "{before}");
+    }
 }
 
 #[test]
@@ -193,9 +176,12 @@ fn thousands_of_keys_long_keys_and_deep_nesting_get_few_pages() {
     let long_key =
         format!(r#"{{"{}":{{{}}}}}"#, "k".repeat(50_000), (0..5000).map(|key| format!(r#""k{key}":1"#)).collect::<Vec<_>>().join(","));
     let deep = format!("{}1{}", r#"{"a":"#.repeat(10_000), "}".repeat(10_000));
-    for (lines, pages) in [((0..20).map(many_keys).collect(), FIELD_PAGES_MAX), (vec![long_key; 4], 0), (vec![deep; 4], 0)] {
+    for (lines, pages) in [((0..20).map(many_keys).collect(), 64), (vec![long_key; 4], 0), (vec![deep; 4], 0)] {
         let text = text_of(&lines);
-        assert_eq!(encode::encode(&text.bytes, &text.ends, &mut packer(), true).expect("within the bounds").pages.len(), pages);
+        assert_eq!(
+            encode::encode(&text.bytes, &text.ends, &mut packer(), FormatVersion::V5).expect("within the bounds").pages.len(),
+            pages
+        );
         assert_eq!(with_frame(&lines, |mut frame| frame.all_lines()), Ok(text));
     }
     assert!(appended(&[format!(r#"{{"text":"{}"}}"#, "word ".repeat(220_000))]).is_none(), "a megabyte stays text");

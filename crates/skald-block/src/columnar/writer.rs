@@ -1,9 +1,9 @@
 //! Decides, block by block, between columns and compressed text.
 
 use super::encode::{Encoded, encode};
-use super::{ColumnarFrame, FieldName, FieldPage, FieldRanges, FieldValues};
+use super::{ColumnarFrame, FieldMapPage, FieldName, FieldPage, FieldRanges, FieldValues};
 use crate::extent::{Packer, Unpacker, is_possible};
-use crate::{Codec, EncodeError, Extent, FrameEntry, ObjectSection};
+use crate::{Codec, EncodeError, Extent, FormatVersion, FrameEntry, ObjectSection};
 use rustc_hash::FxHashSet;
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ pub(crate) struct ColumnarWriter {
     /// Gives a fast estimate of the lines' size as compressed text.
     quick: Packer,
     unpacker: Unpacker,
-    has_pages: bool,
+    version: FormatVersion,
     /// Shared by all blocks that have the field.
     names: FxHashSet<Arc<FieldName>>,
 }
@@ -23,14 +23,14 @@ pub(crate) struct ColumnarWriter {
 pub(crate) struct ColumnarLines<'a> {
     pub(crate) frame: FrameEntry,
     pub(crate) fields: Vec<FieldPage>,
+    pub(crate) field_map: Option<FieldMapPage>,
     pub(crate) ranges: Option<FieldRanges>,
     pub(crate) values: Option<FieldValues<'a>>,
 }
 
 impl ColumnarWriter {
-    /// Fields get their own pages only if `has_pages`.
-    pub(crate) fn new(has_pages: bool) -> Result<Self, EncodeError> {
-        Ok(ColumnarWriter { quick: Packer::new(1)?, unpacker: Unpacker::new(), has_pages, names: FxHashSet::default() })
+    pub(crate) fn new(version: FormatVersion) -> Result<Self, EncodeError> {
+        Ok(ColumnarWriter { quick: Packer::new(1)?, unpacker: Unpacker::new(), version, names: FxHashSet::default() })
     }
 
     /// Appends a block's lines. Returns `None` and appends nothing if they are better stored as text.
@@ -42,7 +42,7 @@ impl ColumnarWriter {
         ends: &[u32],
         block: u32,
     ) -> Option<ColumnarLines<'a>> {
-        let Encoded { frame, pages, rows_with_fields, ranges, values } = encode(lines, ends, packer, self.has_pages)?;
+        let Encoded { frame, pages, field_map, rows_with_fields, ranges, values } = encode(lines, ends, packer, self.version)?;
         let len = frame.len() + pages.iter().map(|(_, page)| page.len()).sum::<usize>();
         // Queries on fields gain so much that their columns may be somewhat larger than the text.
         let cost = if 2 * rows_with_fields > ends.len() { (len * 4 / 5).saturating_sub(256) } else { len };
@@ -67,7 +67,9 @@ impl ColumnarWriter {
             out.truncate(start);
             return None;
         }
-        Some(ColumnarLines { frame, fields, ranges, values })
+        let field_map = field_map
+            .map(|(map, is_partial)| FieldMapPage { extent: Extent::append(out, &map, ObjectSection::FieldMap { block }), is_partial });
+        Some(ColumnarLines { frame, fields, field_map, ranges, values })
     }
 
     /// Compresses all lines only if an estimate leaves it in doubt.

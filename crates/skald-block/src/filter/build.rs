@@ -63,12 +63,24 @@ impl FilterBuilder {
         block.columns.iter().for_each(|column| self.add_pairs(column, pair_hashes));
         if let Some(values) = block.values.filter(|_| self.version >= 4) {
             values.distinct.iter().filter_map(|value| value_hashes(value)).for_each(|hashes| self.marks.add_hashes(&hashes));
-            // `json` finds nothing in a logfmt line, but `logfmt` finds pairs in the strings of JSON.
-            filter.flags |= BlockFilter::values_of(Syntax::Json) | if values.has_json { 0 } else { BlockFilter::values_of(Syntax::Logfmt) };
+            values.unescaped.iter().for_each(|value| self.add_unescaped(value));
+            filter.flags |= BlockFilter::values_of(Syntax::Json);
+            filter.flags |= if values.covers_logfmt { BlockFilter::values_of(Syntax::Logfmt) } else { 0 };
         }
         filter.flags |= if self.keys.len() > keys { BlockFilter::KEYS } else { 0 };
         self.blocks.push(filter);
         self.bits.push(self.marks.take());
+    }
+
+    /// Adds a value that no line has in this form, and so its ids too.
+    fn add_unescaped(&mut self, value: &[u8]) {
+        let number = self.blocks.len() as u64;
+        if let Some(hashes) = value_hashes(value) {
+            self.marks.add_hashes(&hashes);
+        }
+        for id in ids_in(value) {
+            id.each_key(value, IdSource::Line, |key| self.keys.push(u64::from(key) << 32 | number));
+        }
     }
 
     /// Adds the keys of the ids in lines, and returns where the ids are.
@@ -145,7 +157,7 @@ impl<'a> StoredFilters<'a> {
     pub(crate) fn cover(&self, block: u32, rows: &Rows) -> bool {
         let (shape, stored) = (self.shape, self.shape.blocks[block as usize]);
         let claims = stored.flags & (BlockFilter::values_of(Syntax::Json) | BlockFilter::values_of(Syntax::Logfmt));
-        let values = (claims != 0).then(|| FieldValues::of_lines(rows.line_bytes(), rows.line_ends())).flatten();
+        let values = (claims != 0).then(|| FieldValues::of_lines(rows.line_bytes(), rows.line_ends(), shape.version)).flatten();
         let content = BlockContent { lines: rows.line_bytes(), ends: rows.line_ends(), columns: rows.columns(), values: values.as_ref() };
         let mut builder = FilterBuilder::new(shape.version);
         builder.add_with(&content, stored.pair_hashes);

@@ -36,6 +36,7 @@ pub enum FilterQuery {
         value: Vec<u8>,
     },
     /// The parser of `syntax` finds a field with exactly this value, which is printable ASCII without space, quote or backslash.
+    /// With [`Syntax::Logfmt`], either parser may find it.
     FieldEquals { syntax: Syntax, value: Vec<u8> },
 }
 

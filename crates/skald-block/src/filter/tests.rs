@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 
 /// Filters of blocks, each given as lines.
 fn build(blocks: &[Vec<Vec<u8>>]) -> (FilterIndex, Bytes) {
-    let mut builder = FilterBuilder::new(4);
+    let mut builder = FilterBuilder::new(5);
     for lines in blocks {
         let ends: Vec<u32> =
             (1..=lines.len()).scan(0, |end, row| Some(*end + lines[row - 1].len() as u32).inspect(|next| *end = *next)).collect();
         let (mut column, text) = (ColumnBuilder::default(), lines.concat());
         lines.iter().enumerate().for_each(|(row, line)| column.set(row, line));
-        let (columns, values) = (&[column.finish("copy".into(), false, lines.len())], FieldValues::of_lines(&text, &ends));
+        let (columns, values) = (&[column.finish("copy".into(), false, lines.len())], FieldValues::of_lines(&text, &ends, 5));
         builder.add_block(&BlockContent { lines: &text, ends: &ends, columns, values: values.as_ref() });
     }
     // The id table may take a share of the blocks, which would come first.
@@ -144,11 +144,15 @@ fn an_id_is_found_in_one_page_with_hardly_a_wrong_block() {
 #[test]
 fn a_field_value_rules_out_blocks_whose_values_are_all_known() {
     let texts =
-        [r#"{"a":"u1","b":"u12"}"#, r#"{"a":"u12","b":2}"#, "a=u1", "u1 is no field", r#"{"a":"\u00751"}"#, r#"{"a":"say \"u1\""}"#];
+        [r#"{"a":"u1","b":"u12"}"#, r#"{"a":"u12","b":2}"#, "a=u1", "{u1 may=be a field", r#"{"a":"\u00751"}"#, r#"{"a":"say \"u1\""}"#];
     check(&texts, field("u1"), &[0, 2, 3, 4]);
-    check(&texts, field("2"), &[1, 3, 4]);
+    check(&texts, field("2"), &[1, 3]);
     check(&texts, field("1.5"), &[0, 1, 2, 3, 4, 5]);
-    check(&texts, FilterQuery::FieldEquals { syntax: Syntax::Logfmt, value: b"u12".to_vec() }, &[0, 1, 3, 4, 5]);
+    check(&texts, FilterQuery::FieldEquals { syntax: Syntax::Logfmt, value: b"u12".to_vec() }, &[0, 1, 3]);
+    let escaped = [r#"{"a":"x\u0026y\/z"}"#, r#"{"a":"\u00260123456789abcdef0123"}"#, "plain text", r#"{"a":"see b=seen "}"#];
+    check(&escaped, field("x&y/z"), &[0]);
+    check(&escaped, field("&0123456789abcdef0123"), &[1]);
+    check(&escaped, FilterQuery::FieldEquals { syntax: Syntax::Logfmt, value: b"seen".to_vec() }, &[3]);
     let (index, _) = build(&blocks(&texts[..3]));
     let query = FilterQuery::And(vec![field("u1"), contains("a long text with many grams", false)]);
     assert_eq!(pages_of(&index, &query), pages_of(&index, &field("u1")));

@@ -224,7 +224,12 @@ fn a_damaged_input_is_named_with_its_part() {
     for extent in footer.blocks.iter().flat_map(|block| block.extents()).chain([&footer.streams]) {
         let mut damaged = sound.to_vec();
         damaged[extent.offset as usize] ^= 1;
-        let error = join_named(&[("good".into(), sound.clone()), ("bad".into(), damaged.into())], 1, 10).expect_err("a bit is wrong");
+        let joined = join_named(&[("good".into(), sound.clone()), ("bad".into(), damaged.into())], 1, 10);
+        if matches!(extent.part, crate::ObjectSection::FieldMap { .. }) {
+            assert_eq!(crate::verify_object(&joined.expect("the map is made anew").bytes), []);
+            continue;
+        }
+        let error = joined.expect_err("a bit is wrong");
         let JoinError::Damaged { name, source: FormatError::Checksum { part, .. } } = &error else { panic!("{error:?}") };
         assert_eq!((name.as_str(), *part, error.kind()), ("bad", extent.part, ErrorKind::Corrupt));
     }

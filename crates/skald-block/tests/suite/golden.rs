@@ -75,7 +75,8 @@ fn info() -> ObjectInfo {
 }
 
 fn write(streams: &[(Labels, Rows)], version: FormatVersion, columnar: bool) -> Vec<u8> {
-    let options = WriterOptions { version, level: 1, block_bytes: 8192, frame_bytes: 3000, columnar, ..WriterOptions::default() };
+    let block_bytes = if streams[0].0.get("app") == Some("wide") { 64 << 10 } else { 8192 };
+    let options = WriterOptions { version, level: 1, block_bytes, frame_bytes: 3000, columnar, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(info(), options).expect("valid options").opened_at(Some(Timestamp(DAY.start().0 + 7)));
     streams.iter().for_each(|(labels, rows)| writer.add_stream(labels, rows).expect("in order"));
     writer.finish().expect("has rows").bytes.to_vec()
@@ -126,6 +127,41 @@ fn check_bytes(name: &str, kept: &Bytes, streams: &[(Labels, Rows)]) -> Footer {
     footer
 }
 
+/// Nested and optional fields, needless escapes, pairs in strings and text, and more columns than one byte can number.
+fn wide() -> Vec<(Labels, Rows)> {
+    let mut builder = RowsBuilder::default();
+    for i in 0..40 {
+        let fields: String =
+            (0..260).map(|key| format!(r#""k{key}":{},"#, xxhash_rust::xxh3::xxh3_64_with_seed(&[i as u8], key) % 100)).collect();
+        let line = match i {
+            7 => "plain text with a=1".to_owned(),
+            9 => r#"{"rare":{"empty":{},"url":"a\u0026b"},"k1":"x y=2","k1":3}"#.to_owned(),
+            _ => format!(r#"{{{fields}"id":"{:016x}"}}"#, xxhash_rust::xxh3::xxh3_64(&[i as u8])),
+        };
+        builder.push(Timestamp(DAY.start().0 + i), line.as_bytes());
+    }
+    vec![(labels(&[("app", "wide")]), builder.finish())]
+}
+
+#[test]
+fn version_5_is_written_and_read_as_ever() {
+    for (name, streams) in [("v5-mixed.skald", mixed()), ("v5-columnar.skald", structured()), ("v5-wide.skald", wide())] {
+        check_written(name, &streams, FormatVersion::V5, true);
+        check(name, &streams);
+    }
+    let footer = check_bytes("wide", &write(&wide(), FormatVersion::V5, true).into(), &wide());
+    assert_eq!((footer.blocks[0].fields.len(), footer.blocks[0].field_map.is_some()), (261, true));
+}
+
+#[test]
+fn a_field_map_that_contradicts_its_lines_is_reported() {
+    let object = write(&structured(), FormatVersion::V5, true).into();
+    // After the two lengths of the head and the number of sets comes the first kind.
+    let changed = skald_block::rewrite_part(&object, skald_block::ObjectSection::FieldMap { block: 0 }, |map| map[3] = 0).expect("sound");
+    let errors: Vec<String> = verify_object(&changed).iter().map(ToString::to_string).collect();
+    assert!(errors.len() == 1 && errors[0].contains("not that of the lines"), "{errors:?}");
+}
+
 #[test]
 fn version_4_is_written_and_read_as_ever() {
     for (name, streams) in [("v4-tiny.skald", tiny()), ("v4-mixed.skald", mixed()), ("v4-columnar.skald", structured())] {
@@ -147,12 +183,12 @@ fn version_3_is_written_and_read_as_ever() {
 }
 
 #[test]
-fn objects_of_every_version_are_merged_into_version_4() {
+fn objects_of_every_version_are_merged_into_version_5() {
     let names = ["v2-mixed.skald", "v3-tiny.skald", "v3-columnar.skald", "v4-columnar.skald"];
     let kept = names.map(|name| (name, Bytes::from(std::fs::read(path(name)).expect("kept"))));
     let inputs: Vec<_> = kept.iter().map(|(name, object)| JoinInput { name: (*name).into(), object }).collect();
     let merged = join_objects(&inputs, info(), WriterOptions::dense()).expect("sound").bytes;
-    assert_eq!(Trailer::parse(&merged, merged.len() as u64).expect("sound").version(), 4);
+    assert_eq!(Trailer::parse(&merged, merged.len() as u64).expect("sound").version(), 5);
     let footer = check_bytes("merged", &merged, &[mixed(), tiny(), structured()].concat());
     assert!(footer.blocks.iter().all(|block| block.frames[0].extent.codec == Codec::Columnar && !block.fields.is_empty()));
 }

@@ -15,8 +15,6 @@ pub struct Batch<'a> {
     pub timestamps: &'a [i64],
     /// Present if [`RequiredColumns::lines`](super::RequiredColumns::lines) requires them.
     pub lines: Option<Lines<'a>>,
-    /// Read by stages instead of `lines`, if the pipeline's [`Reduction`](super::Reduction) allows it.
-    pub reduced: Option<ReducedLines<'a>>,
     /// Structured metadata. A missing value is empty.
     pub columns: &'a [Column],
     /// Index of the batch's first row in the columns.
@@ -35,14 +33,6 @@ pub struct Lines<'a> {
     pub start: u32,
     /// End of each line; as many as there are rows, ascending.
     pub ends: &'a [u32],
-}
-
-/// Lines without the fields that a pipeline does not use. Many rows share one.
-#[derive(Debug, Clone, Copy)]
-pub struct ReducedLines<'a> {
-    pub distinct: Lines<'a>,
-    /// For each row, its index in `distinct`.
-    pub ids: &'a [u32],
 }
 
 impl<'a> Lines<'a> {
@@ -82,15 +72,7 @@ impl<'a> Batch<'a> {
     /// All of `rows`.
     pub fn new(labels: &'a Labels, rows: &'a Rows) -> Self {
         let lines = Lines { bytes: rows.line_bytes(), start: 0, ends: rows.line_ends() };
-        Batch {
-            labels,
-            timestamps: rows.timestamps(),
-            lines: Some(lines),
-            reduced: None,
-            columns: rows.columns(),
-            column_offset: 0,
-            bounds: &Unbounded,
-        }
+        Batch { labels, timestamps: rows.timestamps(), lines: Some(lines), columns: rows.columns(), column_offset: 0, bounds: &Unbounded }
     }
 
     /// Reports to [`Batch::bounds`] that its consumer now holds `held_bytes`. Breaks if it must stop.
@@ -101,9 +83,8 @@ impl<'a> Batch<'a> {
     /// Some consecutive rows of this batch.
     pub fn slice(&self, rows: Range<usize>) -> Batch<'a> {
         let lines = self.lines.map(|lines| lines.slice(rows.clone()));
-        let reduced = self.reduced.map(|reduced| ReducedLines { ids: &reduced.ids[rows.clone()], ..reduced });
         let column_offset = self.column_offset + rows.start;
-        Batch { timestamps: &self.timestamps[rows], lines, reduced, column_offset, ..*self }
+        Batch { timestamps: &self.timestamps[rows], lines, column_offset, ..*self }
     }
 
     /// What identifies an entry, wherever it is stored: a hash of the stream's labels, the time, the stored line and the pushed metadata.
@@ -129,9 +110,6 @@ impl<'a> Batch<'a> {
     /// The line of `row`. Empty if the batch has no lines, or only their lengths.
     #[inline]
     pub(crate) fn line(&self, row: usize) -> &'a [u8] {
-        if let Some(ReducedLines { distinct, ids }) = &self.reduced {
-            return distinct.line(ids[row] as usize);
-        }
         self.lines.filter(|lines| !lines.bytes.is_empty()).map_or(&[][..], |lines| lines.line(row))
     }
 }
@@ -232,15 +210,7 @@ mod tests {
     fn lines_of_known_length_and_unknown_bytes_are_empty() {
         let labels = Labels::from_pairs([("a", "b")]).expect("one label");
         let lines = Lines { bytes: &[], start: 3, ends: &[5, 9] };
-        let batch = Batch {
-            labels: &labels,
-            timestamps: &[1, 2],
-            lines: Some(lines),
-            reduced: None,
-            columns: &[],
-            column_offset: 0,
-            bounds: &Unbounded,
-        };
+        let batch = Batch { labels: &labels, timestamps: &[1, 2], lines: Some(lines), columns: &[], column_offset: 0, bounds: &Unbounded };
         assert_eq!((batch.line(1), lines.line_len(1)), (&[][..], 4));
     }
 }

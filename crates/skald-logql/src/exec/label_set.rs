@@ -1,64 +1,109 @@
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use skald_model::{Labels, label_text};
+use std::cmp::Ordering;
 use std::fmt;
 
 /// Labels of a result: sorted by name, each name once. Unlike a stream's labels a value may be empty.
 ///
 /// Orders pairwise by name, then value, a prefix first. Prints as `{a="1", b="2"}`.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub struct LabelSet(Vec<(String, String)>);
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+pub struct LabelSet {
+    /// Names and values in turn.
+    text: String,
+    /// Where each name begins, and where it and its value end.
+    spans: Vec<[usize; 3]>,
+}
 
 impl LabelSet {
     /// Sorts the pairs. For duplicate names, the first wins.
-    pub fn from_pairs(mut pairs: Vec<(String, String)>) -> Self {
-        pairs.sort_by(|a, b| a.0.cmp(&b.0));
-        pairs.dedup_by(|later, first| later.0 == first.0);
-        LabelSet(pairs)
+    pub fn from_pairs(pairs: Vec<(String, String)>) -> Self {
+        LabelSet::from_texts(pairs)
+    }
+
+    /// Like [`LabelSet::from_pairs`], for borrowed texts too.
+    pub(crate) fn from_texts<T: AsRef<str>>(mut pairs: Vec<(T, T)>) -> Self {
+        pairs.sort_by(|a, b| a.0.as_ref().cmp(b.0.as_ref()));
+        pairs.dedup_by(|later, first| later.0.as_ref() == first.0.as_ref());
+        let mut text = String::with_capacity(pairs.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len()).sum());
+        let mut append = |part: &str| {
+            text.push_str(part);
+            text.len()
+        };
+        let spans = pairs.iter().map(|(name, value)| ["", name.as_ref(), value.as_ref()].map(&mut append)).collect();
+        LabelSet { text, spans }
     }
 
     /// Names and values in name order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
-        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+        self.spans.iter().map(|span| self.pair(*span))
+    }
+
+    #[inline]
+    fn pair(&self, [start, middle, end]: [usize; 3]) -> (&str, &str) {
+        (&self.text[start..middle], &self.text[middle..end])
     }
 
     /// Value of `name`, if the set has it.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.binary_search_by(|pair| pair.0.as_str().cmp(name)).ok().map(|at| self.0[at].1.as_str())
+        self.spans.binary_search_by(|span| self.pair(*span).0.cmp(name)).ok().map(|at| self.pair(self.spans[at]).1)
     }
 
     pub fn set(&mut self, name: &str, value: &str) {
-        match self.0.binary_search_by(|pair| pair.0.as_str().cmp(name)) {
-            Ok(at) => self.0[at].1 = value.to_owned(),
-            Err(at) => self.0.insert(at, (name.to_owned(), value.to_owned())),
-        }
+        *self = LabelSet::from_texts([(name, value)].into_iter().chain(self.iter()).collect());
     }
 
     pub fn remove(&mut self, name: &str) {
-        self.0.retain(|pair| pair.0 != name);
+        if self.get(name).is_some() {
+            *self = self.filtered(|own, _| own != name);
+        }
     }
 
     /// The labels for which `keep` returns true.
     pub fn filtered(&self, keep: impl Fn(&str, &str) -> bool) -> LabelSet {
-        LabelSet(self.0.iter().filter(|(name, value)| keep(name, value)).cloned().collect())
+        LabelSet::from_texts(self.iter().filter(|(name, value)| keep(name, value)).collect())
     }
 
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.spans.len()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.spans.is_empty()
     }
 
-    /// Approximate memory use.
+    /// Approximate memory use, also as separate strings.
     pub fn heap_bytes(&self) -> usize {
-        self.0.iter().map(|(name, value)| name.len() + value.len() + 48).sum()
+        self.text.len() + 48 * self.len()
+    }
+}
+
+impl Ord for LabelSet {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.iter().cmp(other.iter())
+    }
+}
+
+impl PartialOrd for LabelSet {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Serialize for LabelSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter())
+    }
+}
+
+impl<'de> Deserialize<'de> for LabelSet {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Vec::deserialize(deserializer).map(LabelSet::from_pairs)
     }
 }
 
 impl From<&Labels> for LabelSet {
     fn from(labels: &Labels) -> Self {
-        LabelSet(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        LabelSet::from_texts(labels.iter().collect())
     }
 }
 

@@ -1,6 +1,5 @@
 use super::batch::{Batch, Selection, Stats};
 use super::decolorize::decolorize;
-use super::filters::column_test::ColumnTest;
 use super::filters::label_filter::{Condition, LabelItem, Test};
 use super::filters::line_filter::LineMatcher;
 use super::filters::probe::Probe;
@@ -13,16 +12,16 @@ use super::parsers::text_parser::{PatternParser, RegexpParser};
 use super::parsers::unpack;
 use super::profile::{Profile, ProfileClock};
 use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
-use super::{Direction, ImpliedFilter, Reduction, RowChoice, StreamTest};
+use super::vectors::flag;
+use super::{Direction, Goal, ImpliedFilter, StreamTest, VectorPlan, Vectors};
 use crate::template::Template;
 use skald_model::{Column, Labels, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 /// Steps that an entry goes through between two checks of its bounds.
 const STEPS_PER_CHECK: usize = 8;
-/// Choosing rows cannot be interrupted, so it does not use reduced lines if they take more steps than this.
-const CHOICE_STEPS_MAX: usize = 64;
 
 /// What has to be read for a pipeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +117,40 @@ impl Step {
         )
     }
 
+    /// The labels that a parser's expressions or pattern name.
+    pub(crate) fn named_labels(&self) -> Vec<&str> {
+        match self {
+            Step::JsonPaths(paths) => paths.iter().map(|(name, _)| name.as_str()).collect(),
+            Step::LogfmtKeys { keys, .. } => keys.iter().map(|(name, _)| name.as_str()).collect(),
+            Step::Pattern(pattern) => pattern.labels().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Whether it is a parser that sets this label even if an earlier one has.
+    pub(crate) fn overwrites(&self, name: &str) -> bool {
+        !matches!(self, Step::Pattern(_)) && self.named_labels().contains(&name)
+    }
+
+    /// Whether it is a `drop` or `keep` that concerns more than errors.
+    pub(crate) fn removes_labels(&self) -> bool {
+        matches!(self, Step::Keep(_)) || matches!(self, Step::Drop(items) if !items.iter().all(LabelItem::is_of_error))
+    }
+
+    /// Whether it may remove this label, or one that has forced a suffix on it.
+    pub(crate) fn may_remove(&self, name: &str) -> bool {
+        match self {
+            _ if names_error(name) => false,
+            Step::Drop(items) => items.iter().any(|item| item.name.trim_end_matches(EXTRACTED) == name.trim_end_matches(EXTRACTED)),
+            Step::Keep(items) => name.ends_with(EXTRACTED) || !items.iter().any(|item| item.name == name && item.takes_any()),
+            _ => false,
+        }
+    }
+
+    pub(crate) fn is_strict(&self) -> bool {
+        matches!(self, Step::Logfmt(LogfmtOptions { strict: true, .. }) | Step::LogfmtKeys { strict: true, .. })
+    }
+
     /// Whether it may change the line.
     pub(crate) fn changes_line(&self) -> bool {
         matches!(self, Step::Unpack | Step::Decolorize | Step::LineFormat(_))
@@ -164,10 +197,18 @@ pub(crate) struct Hints {
     pub(crate) preserve_errors: bool,
 }
 
-/// The compiled stages of a log query.
-#[derive(Debug)]
+impl Hints {
+    /// Whether parsers without expressions extract this label.
+    pub(crate) fn requires(&self, name: &str) -> bool {
+        self.required.as_ref().is_none_or(|names| names.iter().any(|required| required == name))
+    }
+}
+
+/// The compiled stages of a log query. Clones share them.
+#[derive(Debug, Clone)]
 pub struct Pipeline {
-    parts: PipelineParts,
+    pub(crate) parts: Arc<PipelineParts>,
+    vector_plan: Arc<VectorPlan>,
 }
 
 #[derive(Debug)]
@@ -184,9 +225,12 @@ pub(crate) struct PipelineParts {
     pub(crate) probe: Probe,
     /// Whether storage may skip blocks.
     pub(crate) skips_blocks: bool,
-    pub(crate) reduction: Reduction,
+    /// Whether vectors may be read from the columns of lines.
+    pub(crate) reads_columns: bool,
+    /// The number of leading steps that vectors are able to run.
+    pub(crate) vector_steps: usize,
     pub(crate) stream_tests: Vec<StreamTest>,
-    /// The number of leading steps that can be evaluated on columns.
+    /// The number of leading steps that run before the line filters.
     pub(crate) by_column: usize,
     /// Names of the rewrites that had an effect, for display.
     pub(crate) rewrites: Vec<&'static str>,
@@ -201,7 +245,7 @@ pub struct PlannedStage {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StageRuns {
-    /// On columns and stream labels, falling back to row by row.
+    /// On vectors, falling back to row by row.
     ByColumn,
     /// On the bytes of many lines at a time.
     OverLines,
@@ -280,7 +324,11 @@ struct ParserBuffers {
 
 impl Pipeline {
     pub(crate) fn new(parts: PipelineParts) -> Self {
-        Pipeline { parts }
+        Pipeline { vector_plan: Arc::new(VectorPlan::new(&parts, Goal::Filter)), parts: Arc::new(parts) }
+    }
+
+    pub(crate) fn with_goal(self, goal: Goal<'_>) -> Self {
+        Pipeline { vector_plan: Arc::new(VectorPlan::new(&self.parts, goal)), ..self }
     }
 
     /// The parts of each entry that must be read.
@@ -288,14 +336,13 @@ impl Pipeline {
         &self.parts.needs
     }
 
-    /// What may be left out of lines.
-    pub fn reduction(&self) -> &Reduction {
-        &self.parts.reduction
+    pub fn vector_plan(&self) -> &VectorPlan {
+        &self.vector_plan
     }
 
-    /// What `rows_wanted` of its consumers looks at.
-    pub fn row_choice(&self) -> RowChoice {
-        RowChoice::of(&self.parts)
+    /// A step's place among the [stages](Pipeline::stages).
+    pub(crate) fn stage_of(&self, step: usize) -> usize {
+        if step < self.parts.by_column { step } else { self.parts.line_filters.len() + self.parts.implied.len() + step }
     }
 
     /// A necessary condition for an entry to pass.
@@ -368,45 +415,13 @@ impl Pipeline {
         &self.parts.hints
     }
 
-    /// The selected rows not ruled out by columns or reduced lines. `batch` does not need full lines.
-    pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        let fields = self.parts.reduction.fields().filter(|fields| fields.steps <= CHOICE_STEPS_MAX);
-        let (Some(reduced), Some(fields)) = (&batch.reduced, fields) else {
-            return self.select_by_column(batch, selection, &mut None).0;
-        };
-        let implied = self.implied_for(batch).flatten();
-        let selection = &implied.fold(selection.clone(), |selection, filter| filter.filter_reduced(reduced, &selection));
-        let mut columns = self.columns(batch.columns);
-        columns.retain(|at| fields.has_name(batch.columns[*at].name()));
-        let (mut scratch, mut known) = (Scratch::default(), vec![None; reduced.distinct.ends.len()]);
-        scratch.row.begin(batch.labels);
-        let mut passes = |row: usize| {
-            scratch.row.begin_next();
-            scratch.row.add_row_metadata(batch, &columns, row);
-            let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row], bounds: batch.bounds };
-            scratch.row.make_room_for(entry.line);
-            self.parts.steps[..fields.steps].iter().all(|step| self.run_step(step, entry, &mut scratch))
-        };
-        if !columns.is_empty() {
-            return selection.filter(batch.len(), passes);
-        }
-        selection.filter(batch.len(), |row| *known[reduced.ids[row] as usize].get_or_insert_with(|| passes(row)))
-    }
-
-    /// Whether the result is independent of entry timestamps.
-    pub(crate) fn ignores_timestamps(&self) -> bool {
-        !self.parts.steps.iter().any(|step| matches!(step, Step::LineFormat(_) | Step::LabelFormat(_)))
-    }
-
     /// Applies the filters that work on whole columns. Returns the remaining rows and the first step to run row by row.
     pub(crate) fn select(&self, batch: &Batch<'_>, selection: &Selection, profile: &mut Option<Box<Profile>>) -> (Selection, usize) {
-        assert!(
-            batch.lines.is_some() || batch.reduced.is_some() || self.parts.needs.lines == LineNeed::None,
-            "lines are there where they are needed"
-        );
+        assert!(batch.lines.is_some() || self.parts.needs.lines == LineNeed::None, "lines are there where they are needed");
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
-        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(self.implied_for(batch)).enumerate() {
+        let implied = self.parts.implied.iter().map(|implied| implied.for_batch(batch));
+        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
             if selection.is_empty(len) {
                 break;
             }
@@ -415,11 +430,8 @@ impl Pipeline {
                 return (Selection::Rows(Vec::new()), done);
             }
             let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
-            selection = match (&batch.reduced, &batch.lines) {
-                (Some(reduced), _) => filter.filter_reduced(reduced, &selection),
-                (None, Some(lines)) => filter.filter(lines, &selection),
-                (None, None) => break,
-            };
+            let Some(lines) = &batch.lines else { break };
+            selection = filter.filter(lines, &selection);
             if let (Some(profile), Some((since, rows))) = (&mut *profile, before) {
                 profile.add(self.parts.by_column + at, rows, selection.len(len), since);
             }
@@ -427,45 +439,17 @@ impl Pipeline {
         (selection, done)
     }
 
-    /// For each implied filter, its matcher if it holds for this batch. A reduced line may lack what later steps look for.
-    fn implied_for<'a>(&'a self, batch: &'a Batch<'_>) -> impl Iterator<Item = Option<&'a LineMatcher>> {
-        let steps = batch.reduced.map_or(usize::MAX, |_| self.parts.reduction.fields().map_or(0, |fields| fields.steps));
-        self.parts.implied.iter().map(move |implied| implied.for_batch(batch).filter(|_| implied.step < steps))
-    }
-
-    /// Applies as many leading steps as columns can decide. Returns the remaining rows and the number of steps applied.
+    /// Runs the leading steps on vectors. Returns the remaining rows and the number of steps that they need not run again.
     fn select_by_column(&self, batch: &Batch<'_>, selection: &Selection, profile: &mut Option<Box<Profile>>) -> (Selection, usize) {
-        let len = batch.len();
-        let mut selection = selection.clone();
-        let mut done = 0;
-        for step in &self.parts.steps[..self.parts.by_column] {
-            let condition = match step {
-                Step::Filter(condition) => condition,
-                // No earlier step can have failed, so an error to drop could only come from metadata.
-                Step::Drop(items) if items.iter().all(LabelItem::is_of_error) && !batch.columns.iter().any(|c| names_error(c.name())) => {
-                    done += 1;
-                    continue;
-                }
-                _ => break,
-            };
-            let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
-            match ColumnTest::new(condition, batch) {
-                None => break,
-                Some(ColumnTest::Constant(true)) => {}
-                Some(ColumnTest::Constant(false)) => selection = Selection::Rows(Vec::new()),
-                Some(test) => selection = selection.filter(len, |row| test.eval(batch, row)),
-            }
-            if let (Some(profile), Some((since, rows))) = (&mut *profile, before) {
-                profile.add(done, rows, selection.len(len), since);
-            }
-            done += 1;
+        if self.parts.by_column == 0 {
+            return (selection.clone(), 0);
         }
-        (selection, done)
-    }
-
-    /// Whether columns may decide all steps.
-    pub(crate) fn is_decided_by_column(&self) -> bool {
-        self.parts.by_column == self.parts.steps.len()
+        let mut vectors = Vectors::of_batch(self, batch, selection, profile.as_ref().map(|profile| profile.clock.clone()));
+        vectors.run_leading();
+        let is_decided = !vectors.has_seen(flag::DOUBT);
+        let rows = if is_decided { std::mem::take(&mut vectors.rows) } else { vectors.rows.clone() };
+        Profile::add_stages(profile, vectors.profile().get(..self.parts.by_column).unwrap_or_default());
+        (Selection::Rows(rows), if is_decided { self.parts.by_column } else { 0 })
     }
 
     /// The steps that work on single entries.
@@ -487,11 +471,10 @@ impl Pipeline {
     /// Like `run_steps`, but profiles each step.
     fn run_steps_profiled(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         let Some(mut profile) = scratch.profile.take() else { return false };
-        let over_lines = self.parts.line_filters.len() + self.parts.implied.len();
         let passes = self.parts.steps.iter().enumerate().skip(first).all(|(at, step)| {
             let since = profile.now();
             let passes = entry.bounds.check(0).is_ok() && self.run_step(step, entry, scratch);
-            profile.add(if at < self.parts.by_column { at } else { over_lines + at }, 1, usize::from(passes), since);
+            profile.add(self.stage_of(at), 1, usize::from(passes), since);
             passes
         });
         scratch.profile = Some(profile);
@@ -500,7 +483,7 @@ impl Pipeline {
 
     /// Runs one step; false drops the entry.
     #[inline(always)]
-    fn run_step(&self, step: &Step, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
+    pub(crate) fn run_step(&self, step: &Step, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         let Scratch { row, parsers, line: changed, line_changed, .. } = scratch;
         let line = if *line_changed { changed.as_slice() } else { entry.line };
         match step {

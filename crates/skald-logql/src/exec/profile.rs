@@ -12,6 +12,10 @@ impl ProfileClock {
     pub fn new(now: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         ProfileClock(Arc::new(now))
     }
+
+    pub(crate) fn now(&self) -> u64 {
+        (self.0)()
+    }
 }
 
 impl PartialEq for ProfileClock {
@@ -29,7 +33,7 @@ impl fmt::Debug for ProfileClock {
 /// Measurements for each stage, in the order of [`Pipeline::stages`](super::Pipeline::stages).
 #[derive(Debug, Clone)]
 pub struct Profile {
-    clock: ProfileClock,
+    pub(crate) clock: ProfileClock,
     stages: Vec<StageProfile>,
 }
 
@@ -59,7 +63,7 @@ impl Profile {
     }
 
     pub(crate) fn now(&self) -> u64 {
-        (self.clock.0)()
+        self.clock.now()
     }
 
     pub(crate) fn add(&mut self, stage: usize, rows_in: usize, rows_out: usize, since: u64) {
@@ -68,6 +72,11 @@ impl Profile {
         profile.rows_in += rows_in as u64;
         profile.rows_out += rows_out as u64;
         profile.nanos += now.saturating_sub(since);
+    }
+
+    /// Adds to the first stages, if profiling is on.
+    pub(crate) fn add_stages(profile: &mut Option<Box<Profile>>, stages: &[StageProfile]) {
+        profile.iter_mut().flat_map(|profile| &mut profile.stages).zip(stages).for_each(|(mine, other)| mine.add(*other));
     }
 
     /// Adds what another run of the same pipeline did.

@@ -246,6 +246,11 @@ impl RowLabels {
         self.push(&[name], value, Category::Parsed);
     }
 
+    /// Sets a label that vectors have found. The entry must not have it yet, except from its stream.
+    pub(crate) fn set_found(&mut self, name: &str, value: &[u8]) {
+        self.push(&[name.as_bytes()], value, Category::Parsed);
+    }
+
     /// Removes a label, or an error.
     pub(crate) fn remove(&mut self, name: &str) {
         match name {
@@ -336,10 +341,10 @@ impl RowLabels {
         let mut pairs = Vec::new();
         self.for_each(|name, value, found| {
             if category.is_none_or(|wanted| wanted == found) {
-                pairs.push((text(name).into_owned(), text(value).into_owned()));
+                pairs.push((text(name), text(value)));
             }
         });
-        LabelSet::from_pairs(pairs)
+        LabelSet::from_texts(pairs)
     }
 
     /// Whether the labels of a category are those of `set`, and in its order.
@@ -347,11 +352,6 @@ impl RowLabels {
         let (mut pairs, mut is_same) = (set.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())), true);
         self.for_each(|name, value, found| is_same = is_same && (found != category || pairs.next() == Some((name, value))));
         is_same && pairs.next().is_none()
-    }
-
-    /// Whether the entry has exactly its stream's labels.
-    pub(crate) fn is_stream_only(&self) -> bool {
-        self.slots.is_empty() && self.masked.is_empty() && self.error.is_none()
     }
 }
 

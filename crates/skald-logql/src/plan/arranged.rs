@@ -2,7 +2,7 @@
 
 use super::{LogPlan, Params, PlanError, Rewrite};
 use crate::ast::{ArrangedLog, Arranging, Context, LabelFormat, LogExpr, MatchOp, Matcher, NamedOrMatcher, Stage};
-use crate::exec::{Arrangement, Arranger, NeighbourCollector, Surroundings, names_error};
+use crate::exec::{Arrangement, Arranger, Columns, NeighbourCollector, Surroundings, names_error};
 use skald_model::{Labels, TimeRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,7 +46,8 @@ impl ArrangedPlan {
                 Arranging::Context(lines) => context = Some(*lines).filter(|lines| lines.before + lines.after > 0),
             }
         }
-        let matches = Arc::new(LogPlan::new(log, &params)?);
+        let field = arrangement.sort.first().map(|field| field.name.as_str());
+        let matches = Arc::new(LogPlan::sorted_by(log, &params, Columns::All, field)?);
         Ok(ArrangedPlan { stages: stages.clone(), matches, arrangement: Arc::new(arrangement), context, params })
     }
 

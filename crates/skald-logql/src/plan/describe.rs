@@ -4,7 +4,7 @@ use super::metric::Node;
 use super::rewrite::{Rewrite, Rewrites};
 use super::{ArrangedPlan, Direction, LogPlan, MetricPlan, Plan};
 use crate::ast::{Arranging, Expr, MetricExpr, RangeAggregation};
-use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse};
+use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse, StageRuns};
 use crate::units::format_fixed;
 use skald_model::TimeRange;
 
@@ -80,10 +80,15 @@ impl Operator {
     fn reads(mut self, leaf: usize, selector: &Selector, range: TimeRange, pipeline: &Pipeline, rewrites: Rewrites) -> Self {
         self.leaf = Some(leaf);
         self.stages = pipeline.stages().to_vec();
+        let vectors = pipeline.vector_plan();
+        let by_column = if vectors.counts { pipeline.steps().len() } else { vectors.steps };
+        (0..by_column).for_each(|step| self.stages[pipeline.stage_of(step)].runs = StageRuns::ByColumn);
+        let rewrites = if vectors.reads_lines() { rewrites.with(Rewrite::FieldsByColumn) } else { rewrites };
         let matchers: Vec<String> = selector.matchers().iter().map(ToString::to_string).collect();
         let lines = match pipeline.needs().lines {
             LineNeed::None => "none",
             LineNeed::Lengths => "lengths",
+            LineNeed::Bytes if vectors.counts && vectors.reads_few_fields() => "fields",
             LineNeed::Bytes => "all",
         };
         let mut said = self.text("selector", format!("{{{}}}", matchers.join(", "))).text("lines", lines);
@@ -91,6 +96,9 @@ impl Operator {
             Columns::All => said.text("metadata", "all"),
             Columns::Names(names) => said.list("metadata", names.iter().cloned().collect()),
         };
+        if vectors.parses {
+            said = said.list("fields", vectors.fields().map(str::to_owned).collect());
+        }
         said.properties.insert(1, ("range", Property::Range(range)));
         if !pipeline.block_probe().is_anything() {
             said = said.text("blocks_must_hold", pipeline.block_probe().to_string());
@@ -167,7 +175,7 @@ impl MetricPlan {
                 rewrites = rewrites.with(rewrite);
             }
         };
-        note(Rewrite::SeriesByColumn, leaf.by_column);
+        note(Rewrite::SeriesByColumn, leaf.pipeline.vector_plan().counts);
         note(Rewrite::SumAtLeaf, self.sums[at]);
         note(Rewrite::TopAtLeaf, matches!(self.uses[at], SeriesUse::Top(_)));
         note(Rewrite::CountAtLeaf, matches!(self.uses[at], SeriesUse::Number));
@@ -232,12 +240,12 @@ mod tests {
         check(
             r#"{app="a"} | pod="p" | json | status="200" |= "x" | line_format "{{.a}}""#,
             r#"limit entries=1000 order=oldest first
-  select selector={app="a"} lines=all metadata=all blocks_must_hold=(x & pod=p & (status=200 | (json:200 & (200 | "\u0032 | "2\u0030 | "20\u0030)))) rewrites=reduced_lines+matchers_from_filters+literals_from_filters+blocks_from_filters+filters_by_column+stop_at_limit
+  select selector={app="a"} lines=all metadata=all blocks_must_hold=(x & pod=p & (status=200 | (json:200 & (200 | "\u0032 | "2\u0030 | "20\u0030)))) rewrites=matchers_from_filters+literals_from_filters+blocks_from_filters+filters_by_column+fields_by_column+stop_at_limit
     - | pod="p" (by column)
     - |= "x" (over lines)
     - |= "200" or "\\u00" (over lines, implied)
-    - | json (row by row)
-    - | status="200" (row by row)
+    - | json (by column)
+    - | status="200" (by column)
     - | line_format "{{.a}}" (row by row)
 "#,
         );

@@ -1,7 +1,7 @@
 use super::hints::UsedLabels;
 use super::{Direction, Params, PlanError, Rewrite, stages};
 use crate::ast::LogExpr;
-use crate::exec::{Columns, LineNeed, LogCollector, LogRequest, Pipeline, RequiredColumns, Selector, Thinning};
+use crate::exec::{Columns, Goal, LineNeed, LogCollector, LogRequest, Pipeline, RequiredColumns, Selector, Thinning};
 use crate::regex::QueryScope;
 use skald_model::{TimeRange, Timestamp};
 use std::collections::BTreeSet;
@@ -28,11 +28,17 @@ impl LogPlan {
     /// # Errors
     /// See [`PlanError`].
     pub fn with_columns(log: &LogExpr, params: &Params, columns: Columns) -> Result<Self, PlanError> {
+        Self::sorted_by(log, params, columns, None)
+    }
+
+    /// `field` is the first one of a `sort`.
+    pub(super) fn sorted_by(log: &LogExpr, params: &Params, columns: Columns, field: Option<&str>) -> Result<Self, PlanError> {
         let _regexes = QueryScope::enter();
         let selector = Selector::compile(&log.matchers).map_err(PlanError::Regex)?;
         let needs = RequiredColumns { lines: LineNeed::Bytes, columns };
         let pipeline = stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)?;
         let stops_at_limit = params.rewrites.has(Rewrite::StopAtLimit);
+        let pipeline = if stops_at_limit { pipeline } else { pipeline.with_goal(Goal::Decide(field)) };
         let (range, direction, limit, profile) = (params.log_range(), params.direction, params.limit, params.profile.clone());
         let thinning = match u64::try_from(params.interval.as_nanos()).unwrap_or(u64::MAX) {
             0 => None,

@@ -7,9 +7,9 @@ use crate::ast::{
     VectorMatching, VectorOp,
 };
 use crate::exec::{
-    Account, Bounds, EvalError, LabelSet, LeafState, LeafValue, LineNeed, MetricResult, ProfileClock, RangeLeaf, Replacer, RequiredColumns,
-    SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar, join, result,
-    scalar_result,
+    Account, Bounds, EvalError, Goal, LabelSet, LeafState, LeafValue, LineNeed, MetricResult, ProfileClock, RangeLeaf, Replacer,
+    RequiredColumns, SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar,
+    join, result, scalar_result,
 };
 use crate::regex::QueryScope;
 use skald_model::Timestamp;
@@ -288,7 +288,8 @@ impl Builder {
         let length = i64::try_from(range.range.as_nanos()).unwrap_or(i64::MAX);
         let windows = Windows { steps: self.steps, range: length, offset: range.offset_nanos };
         let series_max = if is_root && !sum_above { self.series_max } else { INNER_SERIES_MAX };
-        let by_column = rewrite::finds_series_by_column(on(Rewrite::SeriesByColumn), &pipeline, unwrap.as_ref());
+        let goal = Goal::Count { key: &key, unwrap: unwrap.as_ref(), counts_bytes: value.counts_bytes() };
+        let pipeline = if on(Rewrite::SeriesByColumn) { pipeline.with_goal(goal) } else { pipeline };
         let counts_runs = rewrite::counts_runs(on(Rewrite::CountsFromDirectory), &pipeline, unwrap.as_ref());
         let parts =
             FragmentOf { matchers: &range.log.matchers, stages: log_stages, unwrap: range.unwrap.as_ref(), key: &key, value, windows };
@@ -302,7 +303,6 @@ impl Builder {
             key,
             series_max,
             fragment,
-            by_column,
             counts_runs,
             profile: self.profile.clone(),
         }));

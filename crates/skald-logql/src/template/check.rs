@@ -14,6 +14,7 @@ pub(super) struct Names {
     /// Whether it uses the dot, or `$`, as a whole.
     pub(super) sees_all: bool,
     pub(super) sees_line: bool,
+    pub(super) sees_timestamp: bool,
     /// Whether it may use the current time.
     pub(super) sees_clock: bool,
     /// Functions that do not exist, with their lines.
@@ -78,6 +79,7 @@ impl Names {
             },
             Expr::Identifier(pos, name) => {
                 self.sees_line |= name == "__line__";
+                self.sees_timestamp |= name == "__timestamp__";
                 self.sees_clock |= self.dialect.sees_clock(name);
                 if self.dialect.signature(name).is_none() {
                     self.unknown.push((pos.line, name.to_string()));

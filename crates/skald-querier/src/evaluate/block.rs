@@ -1,26 +1,33 @@
-//! A block on its way through a query: its rows are chosen first, and then built and handed to a state, frame by frame.
+//! A block on its way through a query: vectors drop or take its rows first. The others are then built and handed to a state, frame by frame.
 
+use super::Reading;
 use super::lent::{Lent, part};
 use super::operator::{FrameRun, Operator};
-use super::{Reading, columnar};
 use crate::request::budget::MemoryReservation;
 use crate::request::error::QueryError;
+use crate::request::profile::{LeafProfile, Step};
 use crate::request::stats::QueryStats;
 use crate::sources::fetch::{BlockRef, Pages};
-use crate::sources::unit::UnitRun;
-use skald_block::{Codec, Decoder, Extent, FormatError, FrameEntry, Projection, Text};
-use skald_logql::exec::{Batch, LineNeed, Lines, ReducedLines, Selection, Unbounded};
+use crate::sources::filters::query_for;
+use crate::sources::unit::{UnitRun, have_label};
+use skald_block::{Codec, ColumnarFrame, Decoder, Extent, FormatError, FrameEntry, Match, Run, Text};
+use skald_logql::exec::{Batch, LineNeed, Lines, Selection, Unbounded, VectorPlan, Vectors};
 use skald_model::{Column, Timestamp};
 use std::ops::Range;
 use std::sync::Arc;
+
+/// If fewer than one in this many rows remain, building their lines is cheaper than searching the frame.
+const FEW_ROWS: usize = 16;
 
 pub(super) struct OpenBlock {
     pub(super) block: BlockRef,
     pub(super) runs: Vec<UnitRun>,
     /// For each run, the rows that have not been ruled out or added yet.
     pub(super) wanted: Vec<Selection>,
-    /// Whether the shapes and words of its lines have ruled out what they can.
-    is_searched: bool,
+    /// See [`Vectors::plain_rows`].
+    plain_rows: Vec<bool>,
+    /// Whether its lines are yet to be searched for what the query needs.
+    needs_search: bool,
     /// What has been fetched of its object.
     pub(super) pages: Vec<Arc<Pages>>,
     timestamps: Vec<i64>,
@@ -38,14 +45,6 @@ pub(super) struct Share {
     /// Row numbers within the block.
     pub(super) rows: Range<usize>,
     pub(super) wanted: Selection,
-}
-
-/// The line data read from a frame.
-pub(super) enum FrameLines {
-    None,
-    /// The lines of at least the wanted rows.
-    Text(Text),
-    Reduced(Projection),
 }
 
 impl Share {
@@ -67,15 +66,17 @@ impl OpenBlock {
     /// Decodes the times and the metadata that chooses rows. All rows of the slice start out as wanted, except duplicates of other sources.
     pub(super) fn open(
         block: BlockRef,
-        runs: Vec<UnitRun>,
+        mut runs: Vec<UnitRun>,
         pages: Arc<Pages>,
         decoder: &mut Decoder,
         reading: &Reading,
     ) -> Result<Self, FormatError> {
         let entry = block.entry();
+        runs.sort_unstable_by_key(|run| run.run.first_row);
+        let has_lengths = reading.plan().is_some_and(VectorPlan::needs_line_lengths);
+        let line_ends = if has_lengths { decoder.line_ends(entry, pages.get(&entry.line_lengths))? } else { Vec::new() };
         let timestamps = decoder.timestamps(entry, pages.get(&entry.timestamps))?;
-        let columns =
-            entry.columns.iter().filter(|column| reading.needs.columns.contains(&column.name) && reading.choice.sees(&column.name));
+        let columns = entry.columns.iter().filter(|column| reading.sees(&column.name));
         let columns = columns.map(|column| decoder.column(entry, column, pages.get(&column.extent), None)).collect::<Result<_, _>>()?;
         let counted = |run: &UnitRun| {
             let rows = run.run.row_range();
@@ -86,10 +87,11 @@ impl OpenBlock {
             block,
             runs,
             wanted,
-            is_searched: false,
+            plain_rows: Vec::new(),
+            needs_search: true,
             pages: vec![pages],
             timestamps,
-            line_ends: Vec::new(),
+            line_ends,
             columns,
             held: None,
         })
@@ -139,7 +141,7 @@ impl OpenBlock {
         self.runs.iter().zip(&mut self.wanted).map(split).collect()
     }
 
-    /// Rules out rows by their times and metadata.
+    /// Rules out rows by their times.
     pub(super) fn choose(&mut self, state: &impl Operator) {
         for at in 0..self.runs.len() {
             let share = Share { run: at, rows: self.runs[at].run.row_range(), wanted: Selection::All };
@@ -149,36 +151,75 @@ impl OpenBlock {
         }
     }
 
-    /// Rules out rows by the shapes and words of their lines, which must be one columnar frame. Returns the bytes of those lines.
-    pub(super) fn search(&mut self, state: &impl Operator, decoder: &mut Decoder, reading: &Reading) -> Result<u64, FormatError> {
-        let (entry, bytes) = (self.block.entry(), |shares: &[Share]| shares.iter().map(|share| self.wanted_bytes(share)).sum::<u64>());
-        let (frame, mut shares) = (&entry.frames[0], self.shares(&entry.frames[0]));
-        let before = bytes(&shares);
-        let mut stored = decoder.columnar(frame, &entry.fields, |extent| self.page(extent))?;
-        // Without line filters, only the pages of the fields in use are there.
-        columnar::narrow(&mut stored, (self, frame), &mut shares, reading, state, reading.choice.searches_lines())?;
-        drop(stored);
-        let ruled_out = before - bytes(&shares);
-        shares.into_iter().for_each(|share| self.wanted[share.run] = share.wanted);
-        self.is_searched = true;
-        Ok(ruled_out)
+    /// The wanted rows, as rows of the block.
+    fn wanted_rows(&self) -> Vec<u32> {
+        let mut rows = Vec::with_capacity(self.wanted_len());
+        for (UnitRun { run, .. }, wanted) in self.runs.iter().zip(&self.wanted) {
+            rows.extend(wanted.iter(run.rows as usize).map(|row| run.first_row + row as u32));
+        }
+        rows
+    }
+
+    /// Each run with those of `rows` that are its own.
+    fn by_run<'a>(&'a self, mut rows: &'a [u32]) -> impl Iterator<Item = (&'a Run, &'a [u32])> {
+        self.runs.iter().map(move |UnitRun { run, .. }| {
+            let own;
+            (own, rows) = rows.split_at(rows.partition_point(|row| *row < run.first_row + run.rows));
+            (run, own)
+        })
+    }
+
+    /// Runs the stages on vectors, and lets the state take the rows that it can. The others stay wanted.
+    pub(super) fn run_vectors<S: Operator>(
+        &mut self,
+        state: &mut Lent<'_, S>,
+        decoder: &mut Decoder,
+        reading: &Reading,
+        stats: &mut QueryStats,
+    ) -> Result<(), QueryError> {
+        let pipeline = reading.pipeline.as_ref().filter(|pipeline| !pipeline.vector_plan().is_idle() && self.wanted_len() > 0);
+        let Some(pipeline) = pipeline else { return Ok(()) };
+        let (work, entry) = (state.work, self.block.entry());
+        let _timer = work.time(Step::Evaluate);
+        let bytes_of = |rows: &[u32]| -> u64 {
+            let runs = self.by_run(rows).filter(|_| reading.needs.lines == LineNeed::Bytes);
+            runs.map(|(run, rows)| u64::from(run.line_bytes) * rows.len() as u64 / u64::from(run.rows)).sum()
+        };
+        (self.wanted, self.plain_rows, self.needs_search) = state.metered(|state, bounds| {
+            let page = |extent: &Extent| self.page(extent);
+            let whole = Share { run: 0, rows: 0..entry.rows as usize, wanted: Selection::All };
+            let batch = Batch { bounds, ..self.batch(&whole, None) };
+            let streams = self.runs.iter().map(|run| (run.run.first_row as usize, &run.labels)).collect();
+            let clock = work.profiler().map(|profiler| profiler.stage_clock());
+            let mut vectors = Vectors::of_block(pipeline, batch, streams, decoder.line_columns(entry, &page), self.wanted_rows(), clock);
+            vectors.run_leading();
+            let bytes = bytes_of(vectors.rows());
+            vectors.run_rest();
+            stats.post_filter_lines += state.add_vectors(&mut vectors)?;
+
+            let built = vectors.lines_built();
+            stats.object_bytes += bytes - bytes_of(vectors.rows());
+            stats.lines_by_column += vectors.rows_gone() - built;
+            stats.lines_by_row += built;
+            if let Some(profiler) = work.profiler() {
+                profiler.add_share(LeafProfile { stages: vectors.profile(), ..LeafProfile::default() });
+            }
+            let wanted =
+                self.by_run(vectors.rows()).map(|(run, rows)| Selection::Rows(rows.iter().map(|row| row - run.first_row).collect()));
+            Ok((wanted.collect(), vectors.plain_rows(), vectors.leaves_implied_filters()))
+        })?;
+        Ok(())
     }
 
     /// Decodes what the wanted rows need besides their lines.
     pub(super) fn complete(&mut self, decoder: &mut Decoder, reading: &Reading) -> Result<(), FormatError> {
-        let (entry, Reading { needs, choice, .. }) = (self.block.entry(), reading);
+        let (entry, Reading { needs, .. }) = (self.block.entry(), reading);
         if reading.needs_line_lengths(entry) && self.line_ends.is_empty() {
             self.line_ends = decoder.line_ends(entry, self.page(&entry.line_lengths))?;
         }
         let rest: Vec<_> =
-            entry.columns.iter().filter(|column| needs.columns.contains(&column.name) && !choice.sees(&column.name)).collect();
-        let rows = (!rest.is_empty() && self.wanted_len() < entry.rows as usize / 2).then(|| {
-            let of_runs = self.runs.iter().zip(&self.wanted);
-            let mut rows: Vec<u32> =
-                of_runs.flat_map(|(run, wanted)| wanted.iter(run.run.rows as usize).map(|row| run.run.first_row + row as u32)).collect();
-            rows.sort_unstable();
-            rows
-        });
+            entry.columns.iter().filter(|column| needs.columns.contains(&column.name) && !reading.sees(&column.name)).collect();
+        let rows = (!rest.is_empty() && self.wanted_len() < entry.rows as usize / 2).then(|| self.wanted_rows());
         let rest: Vec<Column> = rest
             .into_iter()
             .map(|column| decoder.column(entry, column, self.page(&column.extent), rows.as_deref()))
@@ -190,7 +231,7 @@ impl OpenBlock {
 
     /// Drops the metadata that [`OpenBlock::complete`] has decoded for some rows only.
     pub(super) fn let_go(&mut self, reading: &Reading) {
-        self.columns.retain(|column| reading.choice.sees(column.name()));
+        self.columns.retain(|column| reading.sees(column.name()));
     }
 
     /// Each run's share of `frame`, if it has wanted rows there.
@@ -213,42 +254,86 @@ impl OpenBlock {
         decoder: &mut Decoder,
         reading: &Reading,
         stats: &mut QueryStats,
-    ) -> Result<FrameLines, FormatError> {
+    ) -> Result<Option<Text>, FormatError> {
         let (entry, page) = (self.block.entry(), |extent: &Extent| self.page(extent));
         let last = shares.iter().filter_map(|share| share.wanted_rows().next_back()).max();
         match last.filter(|_| reading.needs.lines == LineNeed::Bytes) {
-            None => Ok(FrameLines::None),
+            None => Ok(None),
             Some(_) if frame.extent.codec == Codec::Columnar => {
                 let mut stored = decoder.columnar(frame, &entry.fields, page)?;
-                let runs = shares.iter_mut().map(|share| FrameRun {
-                    batch: self.batch(share, None),
-                    first_row: share.in_frame(frame).start,
-                    wanted: &mut share.wanted,
-                });
-                stats.post_filter_lines += state.add_columns(&mut stored, &mut runs.collect::<Vec<_>>())?;
-                columnar::read(stored, (self, frame), shares, reading, (!self.is_searched).then_some(&*state))
+                let before = shares.iter().map(Share::wanted_len).sum::<usize>();
+                stats.post_filter_lines += self.offer_columns(&mut stored, frame, shares, state, reading)?;
+                if self.needs_search && before > frame.rows as usize / FEW_ROWS {
+                    self.search(&mut stored, frame, shares, reading)?;
+                }
+                let rows: Vec<u32> = shares.iter().flat_map(Share::wanted_rows).map(|row| row as u32 - frame.first_row).collect();
+                stats.lines_by_column += (before - rows.len()) as u64;
+                stored.aligned_lines(&rows).map(Some)
             }
             Some(last) => {
                 let bytes = decoder.frame(entry, frame, page, (self.line_ends[last] - frame.line_start) as usize)?;
-                Ok(FrameLines::Text(Text {
-                    bytes,
-                    ends: self.line_ends[frame.row_range()].iter().map(|end| end - frame.line_start).collect(),
-                }))
+                Ok(Some(Text { bytes, ends: self.line_ends[frame.row_range()].iter().map(|end| end - frame.line_start).collect() }))
             }
         }
     }
 
-    pub(super) fn batch<'a>(&'a self, share: &Share, lines: Option<(&FrameEntry, &'a FrameLines)>) -> Batch<'a> {
-        let whole = |text: &'a Text| Lines { bytes: &text.bytes, start: 0, ends: &text.ends };
-        let (lines, reduced) = match lines {
-            None | Some((_, FrameLines::None)) => (self.lengths(share), None),
-            Some((frame, FrameLines::Text(text))) => (Some(whole(text).slice(share.in_frame(frame))), None),
-            Some((frame, FrameLines::Reduced(Projection { lines, ids }))) => {
-                (self.lengths(share), Some(ReducedLines { distinct: whole(lines), ids: &ids[share.in_frame(frame)] }))
-            }
+    /// Lets the state take the plain rows of `shares` from their columns. Returns how many it took.
+    fn offer_columns(
+        &self,
+        stored: &mut ColumnarFrame<'_>,
+        frame: &FrameEntry,
+        shares: &mut [Share],
+        state: &mut impl Operator,
+        reading: &Reading,
+    ) -> Result<u64, FormatError> {
+        let has_stages = reading.pipeline.as_ref().is_none_or(|pipeline| !pipeline.stages().is_empty());
+        if has_stages && self.plain_rows.is_empty() {
+            return Ok(0);
+        }
+        let mut others = Vec::new();
+        for Share { rows, wanted, .. } in shares.iter_mut().filter(|_| has_stages) {
+            let are_plain = &self.plain_rows[rows.clone()];
+            others.push(wanted.filter(rows.len(), |row| !are_plain[row]));
+            *wanted = wanted.filter(rows.len(), |row| are_plain[row]);
+        }
+        let runs = shares.iter_mut().map(|share| FrameRun {
+            batch: self.batch(share, None),
+            first_row: share.in_frame(frame).start,
+            wanted: &mut share.wanted,
+        });
+        let taken = state.add_columns(stored, &mut runs.collect::<Vec<_>>())?;
+        for (Share { rows, wanted, .. }, others) in shares.iter_mut().zip(others) {
+            let mut both: Vec<u32> = wanted.iter(rows.len()).chain(others.iter(rows.len())).map(|row| row as u32).collect();
+            both.sort_unstable();
+            *wanted = Selection::Rows(both);
+        }
+        Ok(taken)
+    }
+
+    /// Deselects the rows whose shapes and words lack what the query needs.
+    fn search(
+        &self,
+        stored: &mut ColumnarFrame<'_>,
+        frame: &FrameEntry,
+        shares: &mut [Share],
+        reading: &Reading,
+    ) -> Result<(), FormatError> {
+        let query = query_for(&reading.probe, self.block.entry(), &|name| have_label(&self.runs, name));
+        let Some(matches) = stored.matches(&query)? else { return Ok(()) };
+        for share in shares {
+            let matches = &matches[share.in_frame(frame)];
+            share.wanted = share.wanted.filter(matches.len(), |row| matches[row] != Match::No);
+        }
+        Ok(())
+    }
+
+    fn batch<'a>(&'a self, share: &Share, lines: Option<(&FrameEntry, &'a Text)>) -> Batch<'a> {
+        let lines = match lines {
+            None => self.lengths(share),
+            Some((frame, text)) => Some(Lines { bytes: &text.bytes, start: 0, ends: &text.ends }.slice(share.in_frame(frame))),
         };
         let (labels, timestamps) = (&self.runs[share.run].labels, &self.timestamps[share.rows.clone()]);
-        Batch { labels, timestamps, lines, reduced, columns: &self.columns, column_offset: share.rows.start, bounds: &Unbounded }
+        Batch { labels, timestamps, lines, columns: &self.columns, column_offset: share.rows.start, bounds: &Unbounded }
     }
 
     /// Lines without their bytes, if their lengths were read.
@@ -268,13 +353,14 @@ impl OpenBlock {
         &self,
         state: &mut Lent<'_, S>,
         share: &Share,
-        lines: (&FrameEntry, &FrameLines),
+        lines: Option<(&FrameEntry, &Text)>,
         stats: &mut QueryStats,
     ) -> Result<(), QueryError> {
         if share.wanted_len() > 0 {
+            stats.lines_by_row += share.wanted_len() as u64;
             let run = &self.runs[share.run];
             let order = (run.order.0, run.order.1 + (share.rows.start - run.run.first_row as usize) as u64);
-            stats.post_filter_lines += state.add(&self.batch(share, Some(lines)), &share.wanted, order)?.matched;
+            stats.post_filter_lines += state.add(&self.batch(share, lines), &share.wanted, order)?.matched;
         }
         Ok(())
     }

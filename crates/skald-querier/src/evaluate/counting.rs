@@ -10,7 +10,7 @@ use crate::sources::{Piece, RunSource, Sources};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use skald_block::ColumnEntry;
-use skald_logql::exec::{Batch, Columns, EvalError, LeafState, LineNeed, RangeLeaf, RunCounts, Selection, Stats};
+use skald_logql::exec::{Batch, Columns, EvalError, LeafState, LineNeed, RangeLeaf, RunCounts, Selection, Stats, Vectors};
 use skald_model::{Labels, Level, Timestamp};
 use skald_store::{DataObject, OpenObject};
 use std::collections::BTreeMap;
@@ -114,8 +114,8 @@ impl Operator for MetricState {
         self.0.add_batch(batch, selection)
     }
 
-    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.0.rows_wanted(batch, selection)
+    fn add_vectors(&mut self, vectors: &mut Vectors<'_>) -> Result<u64, EvalError> {
+        self.0.add_vectors(vectors)
     }
 
     fn merge(&mut self, other: Self) -> Result<(), EvalError> {

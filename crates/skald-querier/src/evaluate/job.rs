@@ -178,7 +178,7 @@ impl<E: Evaluation> Shared<E> {
         Ok(held.resize(left)?)
     }
 
-    /// The first step: evaluates rows in memory, and chooses the rows of blocks. Returns the blocks that have a second step.
+    /// The first step: evaluates rows in memory, and blocks as far as vectors can. Returns the blocks that have a second step.
     pub(super) fn choose(&self, units: Vec<Fetched>) -> Result<Vec<OpenBlock>, QueryError> {
         let (mut stats, mut chosen) = (QueryStats::default(), Vec::new());
         for Fetched { unit, pages } in units {
@@ -219,18 +219,11 @@ impl<E: Evaluation> Shared<E> {
             };
             stats.blocks_read += 1;
             stats.object_lines += open.wanted_len() as u64;
-            if reading.has_two_steps() || reading.needs.lines == LineNeed::Bytes {
-                open.choose(&state.state);
-            }
-            if !reading.has_two_steps() {
-                drop(timer);
+            open.choose(&state.state);
+            drop(timer);
+            open.run_vectors(state, decoder, reading, stats)?;
+            if !reading.has_two_steps(block.entry()) {
                 return Ok(self.add_rows(&mut open, state, decoder, stats)?.map(|()| None));
-            }
-            if open.wanted_len() > 0 && reading.chooses_by_lines(block.entry()) {
-                match open.search(&state.state, decoder, reading) {
-                    Ok(bytes) => stats.object_bytes += bytes,
-                    Err(error) => return Ok(Err(error)),
-                }
             }
             Ok(Ok((open.wanted_len() > 0).then_some(open)))
         })?;
@@ -302,7 +295,7 @@ impl<E: Evaluation> Shared<E> {
             let Ok(lines) = lines.map_err(|error| result = Err(error)) else { continue };
             let _timer = self.work.time(Step::Evaluate);
             stats.object_bytes += bytes;
-            shares.iter().try_for_each(|share| open.add(state, share, (frame, &lines), stats))?;
+            shares.iter().try_for_each(|share| open.add(state, share, lines.as_ref().map(|text| (frame, text)), stats))?;
         }
         Ok(result)
     }

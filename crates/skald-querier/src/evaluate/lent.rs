@@ -45,14 +45,19 @@ impl<S: Operator> Lent<'_, S> {
     }
 
     fn add_slice(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, QueryError> {
+        self.metered(|state, bounds| state.add(&Batch { bounds, ..*batch }, selection, order))
+    }
+
+    /// Runs `work` with bounds that charge the state and notice the end of the query.
+    pub(super) fn metered<T>(&mut self, work: impl FnOnce(&mut S, &dyn Bounds) -> Result<T, EvalError>) -> Result<T, QueryError> {
         self.work.check()?;
         let meter =
             Meter { work: self.work, held: self.held, counted: self.counted.into(), has_failed: false.into(), error: Mutex::default() };
-        let added = self.state.add(&Batch { bounds: &meter, ..*batch }, selection, order);
+        let done = work(&mut self.state, &meter);
         self.counted = meter.counted.into_inner();
         match meter.error.into_inner() {
             Some(error) => Err(error),
-            None => Ok(added?),
+            None => Ok(done?),
         }
     }
 

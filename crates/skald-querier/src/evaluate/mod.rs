@@ -1,21 +1,21 @@
 //! Turns sources into states: chooses the blocks to read and evaluates them on the CPU pool.
 
 mod block;
-mod columnar;
 pub(crate) mod counting;
 pub(crate) mod deleted;
-mod filter;
 mod job;
 mod lent;
 pub(crate) mod operator;
 mod pages;
 mod read;
+#[cfg(test)]
+mod tests;
 pub(crate) mod thin;
 
 use crate::request::budget::MemoryReservation;
 use crate::request::stats::QueryStats;
 use crate::sources::Sources;
-use skald_logql::exec::{Pipeline, Probe, Reduction, RequiredColumns, RowChoice, Selection};
+use skald_logql::exec::{Pipeline, Probe, RequiredColumns, Selection, VectorPlan};
 use skald_model::{TimeRange, Timestamp};
 
 /// The stats and warnings of an evaluation.
@@ -32,8 +32,8 @@ pub(crate) struct Outcome {
 pub(crate) struct Reading {
     pub(crate) needs: RequiredColumns,
     pub(crate) probe: Probe,
-    pub(crate) reduction: Reduction,
-    pub(crate) choice: RowChoice,
+    /// The stages that every row goes through, if there are such.
+    pub(crate) pipeline: Option<Pipeline>,
     pub(crate) laziness: Laziness,
     /// See [`Sources::slice`].
     pub(crate) slice: Option<TimeRange>,
@@ -44,11 +44,19 @@ impl Reading {
         Reading {
             needs: pipeline.needs().clone(),
             probe: pipeline.block_probe().clone(),
-            reduction: pipeline.reduction().clone(),
-            choice: pipeline.row_choice(),
+            pipeline: Some(pipeline.clone()),
             laziness,
             slice: None,
         }
+    }
+
+    fn plan(&self) -> Option<&VectorPlan> {
+        self.pipeline.as_ref().map(Pipeline::vector_plan)
+    }
+
+    /// Whether vectors need the metadata of this name.
+    fn sees(&self, name: &str) -> bool {
+        self.needs.columns.contains(name) && self.plan().is_some_and(|plan| plan.sees(name))
     }
 
     /// Narrows the `selection` of a run to the slice. The run has these `timestamps`, from `min` to `max`.

@@ -2,7 +2,7 @@
 
 use crate::sources::fetch::BlockRef;
 use skald_block::{ColumnarFrame, FormatError};
-use skald_logql::exec::{Batch, EvalError, Selection, Stats};
+use skald_logql::exec::{Batch, EvalError, Selection, Stats, Vectors};
 use skald_model::Timestamp;
 
 /// Turns batches of rows into a result: the first entries, counts, a sample.
@@ -17,8 +17,14 @@ pub(crate) trait Operator: Sized + Send + 'static {
     /// stream has at one time as they arrived. A state that keeps what stages made calls [`Batch::charge`] after each entry.
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Result<Stats, EvalError>;
 
+    /// Gets the rows of a block that its stages have not dropped on vectors. It removes those that it need not see as entries, and returns
+    /// how many of them it has taken.
+    fn add_vectors(&mut self, _vectors: &mut Vectors<'_>) -> Result<u64, EvalError> {
+        Ok(0)
+    }
+
     /// Takes the wanted rows that it can straight from the columns of their lines, deselects them, and returns their number. The others are
-    /// then built and added.
+    /// then built and added. It gets only rows that pass its stages with no new labels but the fields of their lines.
     fn add_columns(&mut self, _frame: &mut ColumnarFrame<'_>, _runs: &mut [FrameRun<'_>]) -> Result<u64, FormatError> {
         Ok(0)
     }
@@ -31,7 +37,7 @@ pub(crate) trait Operator: Sized + Send + 'static {
     /// The memory to charge to the query for this state.
     fn heap_bytes(&self) -> usize;
 
-    /// Narrows `selection` as far as possible without the full lines. Only these rows are decoded.
+    /// Narrows `selection` by the times of its rows. Only these rows are decoded.
     fn rows_wanted(&self, _batch: &Batch<'_>, selection: &Selection) -> Selection {
         selection.clone()
     }

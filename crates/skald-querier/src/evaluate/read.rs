@@ -7,16 +7,16 @@
 use super::block::OpenBlock;
 use super::job::{Fetched, Shared};
 use super::operator::{Evaluation, Operator, Together};
-use super::pages::PagePlanner;
-use super::{Laziness, Outcome, Reading, filter};
+use super::{Laziness, Outcome, Reading};
 use crate::request::error::QueryError;
 use crate::request::profile::Step;
 use crate::sources::fetch::{BlockRef, Fetch, Pages, decoded_bytes, value_bytes};
 use crate::sources::reader::Reader;
-use crate::sources::unit::Unit;
+use crate::sources::unit::{Unit, have_label};
 use futures::{StreamExt, TryStreamExt, stream};
 use rustc_hash::FxHashMap;
 use skald_block::Extent;
+use skald_logql::exec::VectorPlan;
 use skald_store::OpenObject;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -35,6 +35,8 @@ const FIRST_TIMED: usize = 64;
 const GROWTH: usize = 8;
 /// Maximum raw row bytes per job. A single unit may exceed it.
 const JOB_BYTES: u64 = 4 << 20;
+/// The raw bytes that a row counts as if only some of its fields are read.
+const FIELD_BYTES: u64 = 32;
 /// Minimum raw bytes worth a separate thread.
 const SHARE_MIN: u64 = 128 << 10;
 /// Work is split into at least this many jobs for each thread, so that they finish at about the same time.
@@ -70,10 +72,15 @@ impl Reader {
         Ok((states, outcome))
     }
 
-    /// The units that may have a match.
+    /// The units that may have a match, by the bounds of their numeric fields and metadata.
     pub(crate) fn skip(&self, mut units: Vec<Unit>, reading: &Reading) -> (Vec<Unit>, Outcome) {
         let (mut outcome, _timer) = (Outcome::default(), self.work.time(Step::Filters));
-        filter::skip_by_bounds(&mut units, reading, &mut outcome.stats);
+        outcome.stats.blocks_matched = units.iter().filter(|unit| matches!(unit, Unit::Block { .. })).count() as u64;
+        let is_ruled_out = |unit: &mut Unit| match (unit, reading.plan()) {
+            (Unit::Block { block, runs }, Some(plan)) => !plan.can_pass(block.entry(), |name| have_label(runs, name)),
+            _ => false,
+        };
+        outcome.stats.blocks_skipped = units.extract_if(.., is_ruled_out).count() as u64;
         (units, outcome)
     }
 
@@ -105,24 +112,40 @@ impl<E: Evaluation> Rounds<'_, E> {
     }
 
     async fn side_by_side(&self, units: Vec<Unit>) -> Result<(), QueryError> {
-        let (mut planner, mut units) = (PagePlanner::new(self.shared.reading()), VecDeque::from(units));
+        let mut units = VecDeque::from(units);
         let at_once = (self.room() / ROUND_BYTES).max(2);
-        let rounds = std::iter::from_fn(|| self.next_round(&mut planner, &mut units, usize::MAX, self.room() / at_once));
+        let rounds = std::iter::from_fn(|| self.next_round(&mut units, usize::MAX, self.room() / at_once));
         stream::iter(rounds.map(Ok))
-            .try_for_each_concurrent(at_once as usize, |round| async { self.build(self.choose(round).await?).await.map(drop) })
+            .try_for_each_concurrent(at_once as usize, |round| async {
+                self.build_all(self.choose(round).await?, self.room() / at_once).await
+            })
             .await
     }
 
+    /// The second step, with up to so many stored bytes at a time.
+    async fn build_all(&self, mut blocks: Vec<OpenBlock>, bytes: u64) -> Result<(), QueryError> {
+        while !blocks.is_empty() {
+            let mut sum = 0;
+            let fits = |block: &&OpenBlock| {
+                sum += stored_len(&self.shared.reading().entry_pages(block.block.entry(), &block.wanted_spans()));
+                sum <= bytes
+            };
+            let later = blocks.split_off(blocks.iter().take_while(fits).count().max(1));
+            self.build(std::mem::replace(&mut blocks, later)).await?;
+        }
+        Ok(())
+    }
+
     async fn in_turn(&self, mut units: VecDeque<Unit>) -> Result<(), QueryError> {
-        let (reading, mut planner) = (self.shared.reading(), PagePlanner::new(self.shared.reading()));
+        let reading = self.shared.reading();
         // Rows in memory are the newest, and may make every block needless.
         let in_memory = units.iter().take_while(|unit| matches!(unit, Unit::Memory { .. })).count();
         self.choose(units.drain(..in_memory).map(|unit| (unit, Vec::new())).collect()).await?;
-        let mut blocks = if reading.choice.searches_lines() || reading.reduction.fields().is_some() { FIRST_SEARCHED } else { FIRST_TIMED };
+        let mut blocks = if reading.plan().is_some_and(VectorPlan::reads_lines) { FIRST_SEARCHED } else { FIRST_TIMED };
         let mut may_guess = true;
         loop {
             self.shared.join_states().await?;
-            let Some(round) = self.next_round(&mut planner, &mut units, blocks, self.room()) else { return Ok(()) };
+            let Some(round) = self.next_round(&mut units, blocks, self.room()) else { return Ok(()) };
             let mut chosen = self.choose(round).await?;
             // If the nearest chosen rows all match, the others need not be built.
             if let Some(is_near) = may_guess.then(|| nearest(&chosen, reading.laziness)).flatten() {
@@ -139,7 +162,7 @@ impl<E: Evaluation> Rounds<'_, E> {
     }
 
     /// Takes the next units that can still change the result: up to so many blocks, and stored bytes.
-    fn next_round(&self, planner: &mut PagePlanner<'_>, units: &mut VecDeque<Unit>, blocks: usize, bytes: u64) -> Option<Vec<Planned>> {
+    fn next_round(&self, units: &mut VecDeque<Unit>, blocks: usize, bytes: u64) -> Option<Vec<Planned>> {
         let (mut round, mut blocks, mut bytes) = (Vec::new(), blocks, bytes);
         while blocks > 0 {
             let Some(unit) = units.pop_front() else { break };
@@ -151,15 +174,17 @@ impl<E: Evaluation> Rounds<'_, E> {
                 round.push((unit, Vec::new()));
                 continue;
             };
-            let (entry, rows) = (block.entry(), runs.iter().map(|run| run.run.row_range()).collect::<Vec<_>>());
-            let mut pages = planner.all(entry, &rows);
-            let mut len: u64 = pages.iter().map(|page| u64::from(page.stored_len)).sum();
-            if self.shared.reading().has_two_steps() {
-                // Between the steps, the block holds its times and the metadata that chooses rows.
-                let columns = entry.columns.iter().filter(|column| self.shared.reading().choice.sees(&column.name));
+            let (entry, reading) = (block.entry(), self.shared.reading());
+            let pages = reading.first_pages(entry, runs);
+            let mut len = stored_len(&pages);
+            if reading.has_two_steps(entry) {
+                if !reading.counts_on_vectors() {
+                    len = stored_len(&reading.entry_pages(entry, &Vec::from_iter(runs.iter().map(|run| run.run.row_range()))));
+                }
+                // Between the steps, the block holds its times and the metadata of its vectors.
+                let columns = entry.columns.iter().filter(|column| reading.sees(&column.name));
                 len += 12 * u64::from(entry.rows) + value_bytes(entry, columns.clone());
                 len += columns.map(|column| decoded_bytes(&column.extent, entry)).sum::<u64>();
-                pages = planner.first(entry, &rows);
             }
             if len > bytes && !round.is_empty() {
                 units.push_front(unit);
@@ -182,19 +207,23 @@ impl<E: Evaluation> Rounds<'_, E> {
         };
         let units: Vec<Fetched> = round.into_iter().map(with_pages).collect();
         drop(fetched);
-        self.run(units, |fetched| fetched.unit.weight(&self.shared.reading().needs), Shared::choose).await
+        let reading = self.shared.reading();
+        let weight = |fetched: &Fetched| match &fetched.unit {
+            Unit::Block { block, .. } if reading.reads_few_fields(block.entry()) => FIELD_BYTES * u64::from(block.entry().rows),
+            unit => unit.weight(&reading.needs),
+        };
+        self.run(units, weight, Shared::choose).await
     }
 
     /// The second step. Returns the blocks that are still readable.
     async fn build(&self, blocks: Vec<OpenBlock>) -> Result<Vec<OpenBlock>, QueryError> {
         let (mut blocks, mut idle): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|block| self.shared.wants(block));
-        let mut planner = PagePlanner::new(self.shared.reading());
-        let mut missing = |block: &OpenBlock| {
-            let mut pages = planner.all(block.block.entry(), &block.wanted_spans());
+        let missing = |block: &OpenBlock| {
+            let mut pages = self.shared.reading().entry_pages(block.block.entry(), &block.wanted_spans());
             pages.retain(|page| block.page(page).is_empty());
             pages
         };
-        let missing: Vec<Vec<Extent>> = blocks.iter().map(&mut missing).collect();
+        let missing: Vec<Vec<Extent>> = blocks.iter().map(missing).collect();
         let fetched = self.fetch(blocks.iter().zip(&missing).map(|(block, pages)| (&block.block, &pages[..])).collect()).await?;
         for block in &mut blocks {
             match &fetched[&block.block.key().0] {
@@ -266,6 +295,10 @@ impl<E: Evaluation> Rounds<'_, E> {
         done.sort_unstable_by_key(|(at, _)| *at);
         Ok(done.into_iter().flat_map(|(_, blocks)| blocks).collect())
     }
+}
+
+fn stored_len(pages: &[Extent]) -> u64 {
+    pages.iter().map(|page| u64::from(page.stored_len)).sum()
 }
 
 /// A test for the times of as many of the chosen rows as the query wants. `None` if there are not many more.

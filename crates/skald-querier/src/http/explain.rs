@@ -101,6 +101,9 @@ fn of_leaf(leaf: &LeafProfile) -> Value {
         "lines": {
             "read": (stats.memory_lines + stats.object_lines).saturating_sub(unread.memory_lines + unread.object_lines),
             "counted_without_reading": unread.object_lines,
+            "by_column": stats.lines_by_column,
+            "by_row": stats.lines_by_row,
+            "in_memory": stats.memory_lines.saturating_sub(unread.memory_lines),
             "passed": stats.post_filter_lines,
             "repeated": stats.duplicates,
         },

@@ -12,7 +12,7 @@ use crate::request::caller::Caller;
 use crate::request::error::QueryError;
 use crate::request::stats::QueryStats;
 use async_trait::async_trait;
-use skald_logql::exec::{Arranger, Batch, ContextSearch, EvalError, Matches, Selection, Stats};
+use skald_logql::exec::{Arranger, Batch, ContextSearch, EvalError, Matches, Selection, Stats, Vectors};
 use skald_logql::plan::{ArrangedPlan, Direction};
 use skald_model::{TimeRange, Timestamp};
 use std::sync::Arc;
@@ -110,6 +110,11 @@ impl Operator for BestEntries {
 
     fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         self.arranger.rows_wanted(batch, selection)
+    }
+
+    fn add_vectors(&mut self, vectors: &mut Vectors<'_>) -> Result<u64, EvalError> {
+        self.arranger.narrow(vectors);
+        Ok(0)
     }
 
     fn merge(&mut self, other: Self) -> Result<(), EvalError> {

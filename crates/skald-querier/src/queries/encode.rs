@@ -363,13 +363,33 @@ pub(super) enum Html {
 /// A JSON string; bytes that are not UTF-8 become U+FFFD.
 pub(super) fn text(out: &mut Vec<u8>, bytes: &[u8], html: Html) {
     out.push(b'"');
-    for chunk in bytes.utf8_chunks() {
+    for chunk in escape_plain(out, bytes).utf8_chunks() {
         escape(out, chunk.valid(), html);
         if !chunk.invalid().is_empty() {
             out.extend_from_slice(b"\\ufffd");
         }
     }
     out.push(b'"');
+}
+
+/// Writes the start of `bytes` in which only quotes and backslashes need an escape, and returns the rest. Lines of JSON have too many of
+/// them for a branch on each.
+fn escape_plain<'a>(out: &mut Vec<u8>, mut bytes: &'a [u8]) -> &'a [u8] {
+    const CHUNK: usize = 64;
+    let is_plain = |byte: &u8| (b' '..=b'~').contains(byte) & !matches!(byte, b'<' | b'>' | b'&');
+    let mut buffer = [0; 2 * CHUNK];
+    for chunk in bytes.chunks(CHUNK).take_while(|chunk| chunk.iter().map(is_plain).fold(true, std::ops::BitAnd::bitand)) {
+        let mut len = 0;
+        for byte in chunk {
+            buffer[len % (2 * CHUNK)] = b'\\';
+            len += usize::from((*byte == b'"') | (*byte == b'\\'));
+            buffer[len % (2 * CHUNK)] = *byte;
+            len += 1;
+        }
+        out.extend_from_slice(&buffer[..len]);
+        bytes = &bytes[chunk.len()..];
+    }
+    bytes
 }
 
 fn escape(out: &mut Vec<u8>, valid: &str, html: Html) {

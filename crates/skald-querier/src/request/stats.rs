@@ -16,6 +16,10 @@ pub struct QueryStats {
     pub object_bytes: u64,
     /// Entries looked at or counted, in data objects.
     pub object_lines: u64,
+    /// Stored entries that were dropped or counted on their columns.
+    pub lines_by_column: u64,
+    /// Stored entries that were put together.
+    pub lines_by_row: u64,
     /// Bytes of data objects read.
     pub compressed_bytes: u64,
     /// Entries that passed all filters.
@@ -102,6 +106,8 @@ impl QueryStats {
         self.memory_lines += other.memory_lines;
         self.object_bytes += other.object_bytes;
         self.object_lines += other.object_lines;
+        self.lines_by_column += other.lines_by_column;
+        self.lines_by_row += other.lines_by_row;
         self.compressed_bytes += other.compressed_bytes;
         self.post_filter_lines += other.post_filter_lines;
         self.duplicates += other.duplicates;

@@ -7,8 +7,8 @@ use crate::queries::sharing::Share;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Bounds, Columns, EvalError, LeafState, LineNeed, Pipeline, Probe, RangeLeaf, Reduction, RequiredColumns, RowChoice, Selection,
-    Selector, Stats, StreamPolicy,
+    Batch, Bounds, Columns, EvalError, LeafState, LineNeed, Pipeline, Probe, RangeLeaf, RequiredColumns, Selection, Selector, Stats,
+    StreamPolicy,
 };
 use skald_logql::plan::{Direction, LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
@@ -118,7 +118,7 @@ fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
     }
     let probes: Vec<Probe> = leaves.iter().map(|leaf| leaf.pipeline().block_probe().clone()).collect();
     let probe = probes.iter().find(|probe| probe.is_anything()).cloned().unwrap_or(Probe::Any(probes));
-    Reading { needs, probe, reduction: Reduction::None, choice: RowChoice::default(), laziness: Laziness::Whole, slice: None }
+    Reading { needs, probe, pipeline: None, laziness: Laziness::Whole, slice: None }
 }
 
 /// The state of each leaf; `None` once it has failed.

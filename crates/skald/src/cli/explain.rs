@@ -76,6 +76,7 @@ fn leaf(out: &mut String, node: &Value, level: usize) {
     };
     row("rewrites", node["rewrites"].as_array().into_iter().flatten().map(word).collect::<Vec<_>>().join(", "));
     row("columns", format!("lines {}, metadata {metadata}", word(&node["lines"])));
+    row("fields", node["fields"].as_array().into_iter().flatten().map(word).collect::<Vec<_>>().join(", "));
     row("must hold", cut(word(&node["blocks_must_hold"])));
     row(
         "index",
@@ -113,6 +114,9 @@ fn leaf(out: &mut String, node: &Value, level: usize) {
             lines["read"], lines["counted_without_reading"], lines["repeated"], lines["passed"]
         ),
     );
+    if lines["by_column"].is_number() {
+        row("paths", format!("{} by column, {} row by row, {} in memory", lines["by_column"], lines["by_row"], lines["in_memory"]));
+    }
     row("bytes", format!("{} of lines, {} read from the store", size(&bytes["of_lines"]), size(&bytes["read_from_store"])));
     if measured["from_cache"]["objects"] != 0 {
         row("cache", format!("{} objects, {}", measured["from_cache"]["objects"], size(&measured["from_cache"]["bytes"])));

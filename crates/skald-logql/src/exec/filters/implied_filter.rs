@@ -3,8 +3,6 @@ use crate::exec::{Batch, LineMatcher};
 /// A line filter implied by a label filter on parsed labels.
 #[derive(Debug)]
 pub(crate) struct ImpliedFilter {
-    /// The number of the label filter among the steps.
-    pub(crate) step: usize,
     /// Labels that the filter looks at.
     pub(crate) names: Vec<String>,
     pub(crate) matcher: LineMatcher,

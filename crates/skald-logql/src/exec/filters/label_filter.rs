@@ -11,7 +11,7 @@ use memchr::memmem;
 use regex::bytes::Regex;
 
 /// The error set when a typed filter cannot convert a value.
-const FILTER_ERROR: &str = "LabelFilterErr";
+pub(crate) const FILTER_ERROR: &str = "LabelFilterErr";
 
 /// A compiled condition on labels.
 #[derive(Debug)]
@@ -242,7 +242,7 @@ pub(crate) fn is_plain_name(name: &str) -> bool {
     !name.ends_with(EXTRACTED) && name != ERROR && name != ERROR_DETAILS
 }
 
-fn compare<T: PartialOrd>(op: CompareOp, left: T, right: T) -> bool {
+pub(crate) fn compare<T: PartialOrd>(op: CompareOp, left: T, right: T) -> bool {
     match op {
         CompareOp::Equal => left == right,
         CompareOp::NotEqual => left != right,
@@ -349,9 +349,13 @@ impl LabelItem {
         Ok(LabelItem { name: matcher.name.clone(), matcher: Some((negated, test)) })
     }
 
-    /// Whether it names the error or error details label.
+    /// Whether it names the error or error details label, whatever its value.
     pub(crate) fn is_of_error(&self) -> bool {
-        names_error(&self.name)
+        names_error(&self.name) && self.takes_any()
+    }
+
+    pub(crate) fn takes_any(&self) -> bool {
+        self.matcher.is_none()
     }
 
     fn takes(&self, value: &[u8]) -> bool {

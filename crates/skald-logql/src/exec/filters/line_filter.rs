@@ -2,12 +2,13 @@ use super::ip::IpPattern;
 use super::pattern_filter::LinePattern;
 use super::probe::{self, Probe};
 use crate::ast::{LineFilter, LineOp, LineOperand};
-use crate::exec::batch::{Lines, ReducedLines, Selection};
+use crate::exec::batch::{Lines, Selection};
 use crate::exec::pattern;
 use crate::regex::{Piece, Simple, simplify};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use memchr::memmem;
 use regex::bytes::Regex;
+use skald_block::{ColumnarFrame, FilterQuery, Match};
 use std::ops::Range;
 
 /// Prefilters shorter than this hit nearly every line and cost more than they save.
@@ -27,8 +28,8 @@ pub(crate) struct LineMatcher {
     tests: Vec<LineTest>,
     /// A necessary condition for any of the tests to match.
     probe: Probe,
-    /// Its operands and whether each ignores case, if all are literals.
-    literals: Option<Vec<(String, bool)>>,
+    /// Whether that condition is sufficient too, because all operands are literals.
+    is_literal: bool,
 }
 
 #[derive(Debug)]
@@ -84,35 +85,22 @@ impl LineMatcher {
             }
         }
         let probe = if parts.is_empty() { Probe::ANYTHING } else { Probe::any(parts.probes.clone()) };
-        let exact = parts.literals.iter().map(|text| (text.clone(), false));
-        let literals: Vec<_> = exact.chain(parts.folded.iter().map(|text| (text.clone(), true))).collect();
-        let literals = (literals.len() == parts.probes.len()).then_some(literals);
-        Ok(LineMatcher { negated, tests: parts.into_tests()?, probe, literals })
+        let is_literal = parts.literals.len() + parts.folded.len() == parts.probes.len();
+        Ok(LineMatcher { negated, tests: parts.into_tests()?, probe, is_literal })
     }
 
-    pub(crate) fn literals(&self) -> Option<&[(String, bool)]> {
-        self.literals.as_deref()
-    }
-
-    /// Like [`LineMatcher::filter`], but tests each distinct line once.
-    pub(crate) fn filter_reduced(&self, reduced: &ReducedLines<'_>, selection: &Selection) -> Selection {
-        let mut passes = vec![false; reduced.distinct.ends.len()];
-        self.filter(&reduced.distinct, &Selection::All).iter(passes.len()).for_each(|line| passes[line] = true);
-        match (passes.contains(&true), passes.contains(&false)) {
-            (false, _) => Selection::Rows(Vec::new()),
-            (_, false) => selection.clone(),
-            _ => selection.filter(reduced.ids.len(), |row| passes[reduced.ids[row] as usize]),
-        }
+    /// Whether each row of a frame passes. `None` if its shapes and words cannot tell.
+    pub(crate) fn search(&self, frame: &mut ColumnarFrame<'_>) -> Option<Vec<Match>> {
+        let mut found = frame.matches(&line_query(&self.probe)).ok()??;
+        let (missing, present) = if self.negated { (Match::Certain, Match::No) } else { (Match::No, Match::Certain) };
+        let outcomes = [missing, Match::Maybe, if self.is_literal { present } else { Match::Maybe }];
+        found.iter_mut().for_each(|found| *found = outcomes[*found as usize]);
+        Some(found)
     }
 
     /// A necessary condition for a line to pass.
     pub(crate) fn probe(&self) -> &Probe {
         if self.negated { const { &Probe::ANYTHING } } else { &self.probe }
-    }
-
-    /// A necessary condition for a line to be dropped.
-    pub(crate) fn excluded(&self) -> &Probe {
-        if self.negated { &self.probe } else { const { &Probe::ANYTHING } }
     }
 
     /// Whether every line passes.
@@ -138,6 +126,15 @@ impl LineMatcher {
     /// Whether one line passes.
     pub(crate) fn matches(&self, line: &[u8]) -> bool {
         (self.tests.is_empty() || self.tests.iter().any(|test| test.matches(line))) != self.negated
+    }
+}
+
+fn line_query(probe: &Probe) -> FilterQuery {
+    match probe {
+        Probe::All(members) => FilterQuery::And(members.iter().map(line_query).collect()),
+        Probe::Any(members) => FilterQuery::Or(members.iter().map(line_query).collect()),
+        Probe::Contains { literal, ignore_case } => FilterQuery::Contains { literal: literal.clone(), ignore_case: *ignore_case },
+        Probe::MetadataEquals { .. } | Probe::HasMetadata { .. } | Probe::FieldEquals { .. } => FilterQuery::And(Vec::new()),
     }
 }
 

@@ -1,6 +1,5 @@
 //! Filters on streams, lines and labels.
 
-pub(super) mod column_test;
 pub(super) mod entry_selector;
 pub(super) mod implied_filter;
 pub(super) mod ip;

@@ -27,6 +27,7 @@ pub enum Probe {
     /// There is structured metadata `name`. Says nothing about streams that have a label `name`.
     HasMetadata { name: String },
     /// The parser finds this value in the line, under any name. It is printable ASCII without space, quote, backslash or bracket.
+    /// With `logfmt`, either parser may find it.
     FieldEquals { parser: FieldParser, value: String },
 }
 

@@ -3,10 +3,11 @@
 use super::log_result::{LogEntries, LogRequest, Rank, RankedEntry};
 use super::sort_value::SortValue;
 use crate::ast::SortField;
-use crate::exec::{Batch, LabelSet, Profile, RowLabels, Scratch, Selection, Stats};
+use crate::exec::vectors::{self, Vectors, flag, keep};
+use crate::exec::{Batch, LabelSet, Profile, RowLabels, Scratch, Selection, Stats, names_error};
 use serde::{Deserialize, Serialize};
 use skald_model::{Labels, Timestamp};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BinaryHeap, HashMap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -14,6 +15,8 @@ use std::sync::Arc;
 const RANK: &str = "__rank__";
 /// The memory of a match apart from its entry and its values: its places in half-full maps.
 const MATCH_BYTES: usize = 320;
+/// A larger value does not become a leader.
+const LEADER_BYTES_MAX: usize = 128;
 
 /// The fields of a query's `dedup` and `sort`. Empty without that stage.
 #[derive(Debug, Default)]
@@ -62,6 +65,8 @@ pub struct Arranger {
     places: HashMap<Value, Position>,
     /// For `dedup` before `sort`, the first line of each value.
     firsts: HashMap<Value, (Position, Candidate)>,
+    /// The best `limit` values of the first sort field among the rows that vectors have passed.
+    leaders: BinaryHeap<SortValue>,
     held_bytes: usize,
     recent: [Arc<LabelSet>; 3],
     scratch: Scratch,
@@ -101,12 +106,13 @@ impl Arranger {
     pub(crate) fn new(request: Arc<LogRequest>, arrangement: Arc<Arrangement>) -> Self {
         let scratch = Scratch::for_runs(&request.pipeline, request.profile.as_ref());
         let (best, places, firsts, recent) = Default::default();
-        Arranger { request, arrangement, best, places, firsts, held_bytes: 0, recent, scratch }
+        Arranger { request, arrangement, best, places, firsts, leaders: BinaryHeap::new(), held_bytes: 0, recent, scratch }
     }
 
     /// Like [`LogCollector::add_batch`](crate::exec::LogCollector::add_batch).
     pub fn add_batch(&mut self, batch: &Batch<'_>, selection: &Selection, order: (u64, u64)) -> Stats {
-        let (request, mut scratch, selected) = (self.request.clone(), std::mem::take(&mut self.scratch), self.in_time(batch, selection));
+        let (request, mut scratch, selected) =
+            (self.request.clone(), std::mem::take(&mut self.scratch), self.rows_wanted(batch, selection));
         let (stream, is_sorted) = (batch.labels.fingerprint().0, batch.timestamps.is_sorted());
         let stats = request.pipeline.run(batch, &selected, request.direction, &mut scratch, &mut |entry| {
             let rank = request.rank(entry.timestamp, stream, order.0, order.1 + entry.row as u64);
@@ -126,13 +132,38 @@ impl Arranger {
 
     /// Narrows `selection` to the rows that may affect the result. `batch` does not need lines.
     pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.request.pipeline.rows_wanted(batch, &self.in_time(batch, selection))
-    }
-
-    fn in_time(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let (request, horizon) = (&self.request, self.horizon());
         let is_useful = |at| request.range.contains(at) && !horizon.is_some_and(|horizon| request.is_beyond(at, horizon));
         selection.filter(batch.len(), |row| is_useful(Timestamp(batch.timestamps[row])))
+    }
+
+    /// Drops the rows whose first sort field is worse than that of `limit` others.
+    pub fn narrow(&mut self, vectors: &mut Vectors<'_>) {
+        let (plan, arrangement, limit) = (vectors.plan(), self.arrangement.clone(), self.request.limit);
+        let field = arrangement.sort.first().filter(|field| plan.is_exact && !arrangement.dedups_before_sort && !names_error(&field.name));
+        let Some(field) = field else { return };
+        let rows = std::mem::take(&mut vectors.rows);
+        let vector = vectors.label(&field.name, plan.steps, &rows, true);
+        let sort_value = |value| match value {
+            vectors::Value::Doubtful => None,
+            vectors::Value::Absent => Some(SortValue::Missing),
+            vectors::Value::Text(text) => Some(SortValue::new(Some(text), field.is_descending)),
+            vectors::Value::Number(number) => Some(SortValue::of_number(number, field.is_descending)),
+        };
+        let values: Vec<Option<SortValue>> = vector.values.iter().map(sort_value).collect();
+        for (_, id) in rows.iter().zip(&vector.ids).filter(|(row, _)| arrangement.dedup.is_empty() && !vectors.has(**row, flag::DOUBT)) {
+            let Some(value) = values[*id as usize].as_ref().filter(|value| value.heap_bytes() <= LEADER_BYTES_MAX) else { continue };
+            if self.leaders.len() < limit {
+                self.leaders.push(value.clone());
+            } else if let Some(mut last) = self.leaders.peek_mut().filter(|last| *value < **last) {
+                *last = value.clone();
+            }
+        }
+        let last_leader = self.leaders.peek().filter(|_| self.leaders.len() >= limit);
+        let last_kept = self.best.last_key_value().filter(|_| self.best.len() >= limit).and_then(|((values, _), _)| values.first());
+        let worst = last_leader.into_iter().chain(last_kept).min();
+        vectors.rows =
+            keep(rows, |position| values[vector.ids[position] as usize].as_ref().zip(worst).is_none_or(|(value, worst)| value <= worst));
     }
 
     /// The time beyond which no entry can change the result. A sorted result has none.
@@ -196,7 +227,7 @@ impl Arranger {
 
     /// Approximate memory use.
     pub fn heap_bytes(&self) -> usize {
-        self.held_bytes
+        self.held_bytes + self.leaders.len() * LEADER_BYTES_MAX
     }
 
     pub fn finish(mut self) -> Matches {

@@ -104,7 +104,7 @@ impl RankedEntry {
 
     fn all_labels(&self) -> LabelSet {
         let pairs = self.stream.iter().chain(self.metadata.iter()).chain(self.parsed.iter());
-        LabelSet::from_pairs(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        LabelSet::from_texts(pairs.collect())
     }
 }
 
@@ -138,7 +138,7 @@ impl LogCollector {
     /// Narrows `selection` to the rows that may affect the result. `batch` does not need lines.
     pub fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let LogRequest { pipeline, direction, limit, .. } = &*self.request;
-        let wanted = pipeline.rows_wanted(batch, &self.in_time(batch, selection));
+        let wanted = self.in_time(batch, selection);
         let beyond = wanted.len(batch.len()).saturating_sub(*limit);
         if beyond == 0 || self.times.is_some() || !pipeline.passes_everything() || !batch.timestamps.is_sorted() {
             return wanted;

@@ -25,6 +25,11 @@ impl SortValue {
         }
     }
 
+    /// For a number of up to 15 digits.
+    pub(super) fn of_number(number: f64, is_descending: bool) -> Self {
+        SortValue::Amount(ordered(if is_descending { -number } else { number }), 0)
+    }
+
     pub(super) fn heap_bytes(&self) -> usize {
         size_of::<Self>() + if let Self::Ascending(text) | Self::Descending(Reverse(text)) = self { text.len() } else { 0 }
     }

@@ -1,5 +1,6 @@
 //! A range aggregation and its mergeable state.
 
+mod groups;
 mod rows;
 mod runs;
 mod series;
@@ -36,8 +37,6 @@ pub struct RangeLeaf {
     pub(crate) series_max: usize,
     /// See [`RangeLeaf::fragment`].
     pub(crate) fragment: Option<Arc<str>>,
-    /// Whether series may be determined from columns instead of row by row.
-    pub(crate) by_column: bool,
     /// Whether runs may be counted without reading them.
     pub(crate) counts_runs: bool,
     /// The clock for timing stages, if profiling is on.

@@ -10,7 +10,6 @@ pub(super) mod sample;
 pub(super) mod samples;
 pub(super) mod series_key;
 pub(super) mod series_table;
-pub(super) mod stencil;
 pub(super) mod steps;
 pub(super) mod top;
 pub(super) mod travel;

@@ -2,7 +2,6 @@ use crate::exec::batch::text;
 use crate::exec::label_set::LabelSet;
 use crate::exec::pipeline::Columns;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels};
-use skald_model::{Column, Labels};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -34,12 +33,6 @@ impl SeriesKey {
             SeriesKey::By(names) => names.binary_search_by(|n| n.as_str().cmp(name)).is_ok(),
             SeriesKey::Without { names, .. } => names.binary_search_by(|n| n.as_str().cmp(name)).is_err(),
         }
-    }
-
-    /// Whether a metadata column can affect the key for entries of this stream.
-    pub(crate) fn depends_on(&self, column: &Column, stream: &Labels) -> bool {
-        let name = column.name();
-        if stream.get(name).is_some() { self.has(&format!("{name}{EXTRACTED}")) } else { self.has(name) }
     }
 
     /// Writes the key of an entry; equal keys are one series.
@@ -97,7 +90,7 @@ impl SeriesKey {
 
     /// Decodes a key into labels.
     pub(crate) fn labels(&self, key: &[u8]) -> LabelSet {
-        LabelSet::from_pairs(self.pairs(key).map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
+        LabelSet::from_texts(self.pairs(key).collect())
     }
 }
 
@@ -129,7 +122,8 @@ impl<'a> Iterator for Pairs<'a> {
 }
 
 /// Appends an optional value with a length prefix, so that the encoding is unambiguous.
-fn push_part(key: &mut Vec<u8>, value: Option<&[u8]>) {
+#[inline]
+pub(crate) fn push_part(key: &mut Vec<u8>, value: Option<&[u8]>) {
     let len = value.map_or(u32::MAX, |value| value.len() as u32);
     key.extend_from_slice(&len.to_le_bytes());
     key.extend_from_slice(value.unwrap_or_default());
@@ -184,21 +178,11 @@ fn first_difference<'a>(one: &'a [u8], two: &'a [u8]) -> Option<(&'a u8, &'a u8)
     one[at..].iter().zip(&two[at..]).find(|(one, two)| one != two)
 }
 
-/// Sets `out` to a key of [`SeriesKey::By`] with another value for the label at `position`.
-#[inline]
-pub(crate) fn replace_value(key: &[u8], position: usize, value: &[u8], out: &mut Vec<u8>) {
-    let mut rest = key;
-    out.clear();
-    for at in 0.. {
-        let Some(part) = take_part(&mut rest) else { return };
-        push_part(out, if at == position { Some(value) } else { part });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use skald_model::Labels;
 
     /// What happens to an entry on its way.
     #[derive(Debug, Clone)]

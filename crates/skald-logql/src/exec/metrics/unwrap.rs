@@ -1,11 +1,12 @@
 use crate::ast::{Conversion, Unwrap};
 use crate::exec::batch::text;
-use crate::exec::filters::label_filter::{Condition, ConditionError, is_plain_name};
-use crate::exec::row::{RowLabels, names_error};
+use crate::exec::filters::label_filter::{Condition, ConditionError};
+use crate::exec::row::RowLabels;
+use crate::exec::vectors::{Value, Vectors, flag, keep};
 use crate::units;
 
 /// The error set when an unwrapped value cannot be converted.
-const EXTRACTION_ERROR: &str = "SampleExtractionErr";
+pub(crate) const EXTRACTION_ERROR: &str = "SampleExtractionErr";
 
 /// Takes the value of an entry from a label, after all stages.
 #[derive(Debug)]
@@ -40,24 +41,35 @@ impl Unwrapper {
         self.filters.iter().all(|filter| filter.eval(row)).then_some(value)
     }
 
-    /// Whether every entry without an error counts, with the value that its stream or metadata has under the label's name.
-    pub(crate) fn takes_plain_label(&self) -> bool {
-        let mut only_errors = true;
-        self.filters.iter().for_each(|filter| filter.each_name(&mut |name| only_errors &= names_error(name)));
-        is_plain_name(&self.label) && only_errors && self.filters.iter().all(|filter| filter.eval(&mut RowLabels::default()))
-    }
-
-    pub(crate) fn label(&self) -> &str {
-        &self.label
-    }
-
-    pub(crate) fn filters(&self) -> &[Condition] {
-        &self.filters
+    /// Does the same for the rows of `vectors`. Returns a value for each row of their batch.
+    pub(crate) fn values(&self, vectors: &mut Vectors<'_>) -> Vec<f64> {
+        let (steps, rows) = (vectors.plan().steps, std::mem::take(&mut vectors.rows));
+        let vector = vectors.label(&self.label, steps, &rows, self.conversion.is_none());
+        // The error has the flags for the row, or none if it is dropped.
+        let convert = |value| match value {
+            Value::Absent | Value::Text([]) => Err(0),
+            Value::Doubtful => Err(flag::DOUBT),
+            Value::Number(number) => Ok(number),
+            Value::Text(found) => {
+                self.convert_short(found).or_else(|| self.convert(&text(found)).ok()).ok_or(flag::UNWRAP_ERROR | flag::DETAILS)
+            }
+        };
+        let converted: Vec<Result<f64, u8>> = vector.values.iter().map(convert).collect();
+        let mut values = vec![0.0; vectors.batch.len()];
+        for (row, id) in rows.iter().zip(&vector.ids) {
+            match converted[*id as usize] {
+                Ok(value) => values[*row as usize] = value,
+                Err(flags) => vectors.set(*row, flags),
+            }
+        }
+        let rows = keep(rows, |position| converted[vector.ids[position] as usize] != Err(0));
+        vectors.rows = self.filters.iter().fold(rows, |rows, filter| vectors.filter(filter, steps, rows));
+        values
     }
 
     /// The fast path of [`Unwrapper::convert`], for values such as `12.5` and `20ms`.
     #[inline]
-    pub(crate) fn convert_short(&self, text: &[u8]) -> Option<f64> {
+    fn convert_short(&self, text: &[u8]) -> Option<f64> {
         match self.conversion {
             None => units::short_float(text),
             Some(Conversion::Duration | Conversion::DurationSeconds) => units::short_duration(text).map(|nanos| nanos as f64 / 1e9),
@@ -65,7 +77,7 @@ impl Unwrapper {
         }
     }
 
-    pub(crate) fn convert(&self, text: &str) -> Result<f64, String> {
+    fn convert(&self, text: &str) -> Result<f64, String> {
         match self.conversion {
             None => units::parse_float(text).map_err(|error| error.to_string()),
             Some(Conversion::Bytes) => units::parse_size(text).map(|bytes| bytes as f64).map_err(|error| error.to_string()),

@@ -4,6 +4,7 @@ use super::logfmt::{self, LogfmtBuffers};
 use crate::exec::filters::label_filter::Verdict;
 use crate::exec::pipeline::Hints;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels};
+use std::borrow::Cow;
 
 /// A longer name takes room even if the entry has it already. Nested keys can repeat it many times at no cost in the line.
 const FREE_NAME_BYTES: usize = 256;
@@ -78,16 +79,7 @@ impl<'a> Extractor<'a> {
 
     /// Sets a label; the first value for a name wins. Invalid UTF-8 and U+FFFD become spaces.
     pub(crate) fn put_text(&mut self, name: &[u8], value: &[u8]) -> Flow {
-        if value.is_ascii() {
-            return self.put(name, value);
-        }
-        match std::str::from_utf8(value) {
-            Ok(text) if !text.contains('\u{fffd}') => self.put(name, value),
-            _ => {
-                let cleaned = String::from_utf8_lossy(value).replace('\u{fffd}', " ");
-                self.put(name, cleaned.as_bytes())
-            }
-        }
+        self.put(name, &cleaned(value))
     }
 
     /// Sets a label verbatim; the first value for a name wins.
@@ -138,6 +130,15 @@ impl<'a> Extractor<'a> {
         self.dropped = early.is_some_and(|(_, test)| test.check(seen) == Verdict::Fail);
         if self.dropped || self.missing == 0 { Flow::Stop } else { Flow::Continue }
     }
+}
+
+/// Turns invalid UTF-8 and U+FFFD into spaces.
+#[inline]
+pub(crate) fn cleaned(value: &[u8]) -> Cow<'_, [u8]> {
+    if value.is_ascii() || std::str::from_utf8(value).is_ok_and(|text| !text.contains('\u{fffd}')) {
+        return Cow::Borrowed(value);
+    }
+    Cow::Owned(String::from_utf8_lossy(value).replace('\u{fffd}', " ").into_bytes())
 }
 
 /// Sets each label to the value at its path, or to empty if there is none.

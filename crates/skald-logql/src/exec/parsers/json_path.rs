@@ -53,6 +53,11 @@ pub(crate) fn parse_path(text: &str) -> Result<Vec<PathPart>, String> {
     Ok(parts)
 }
 
+/// The keys of a path up to its first index.
+pub(crate) fn leading_keys(path: &[PathPart]) -> Vec<&[u8]> {
+    path.iter().map_while(|part| if let PathPart::Key(key) = part { Some(key.as_bytes()) } else { None }).collect()
+}
+
 fn unexpected(rest: &str) -> String {
     match rest.chars().next() {
         Some(c) if c.is_ascii_alphabetic() || c == '_' => "syntax error: unexpected FIELD".to_owned(),

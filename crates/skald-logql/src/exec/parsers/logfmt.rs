@@ -7,6 +7,7 @@ use super::extract::{Extractor, Flow};
 use super::json::{Escapes, push_sanitised, unescape};
 use super::leads::Leads;
 use super::scan::{below, equal, find, quote_or_escape};
+use skald_block::{Cut, SLOT};
 
 /// The error set when the strict parser finds a malformed pair.
 pub(crate) const LOGFMT_ERROR: &str = "LogfmtParserErr";
@@ -125,6 +126,46 @@ fn written_pairs(line: &[u8], strict: bool, buffer: &mut Vec<u8>, mut visit: imp
         }
     }
     Ok(())
+}
+
+/// Finds the value of the label `name` in a shape of plain text. No token has a blank, `=`, quote or backslash, so all lines of the shape
+/// split into pairs as it does.
+pub(crate) fn locate(shape: &[u8], name: &str, minds_bare_keys: bool) -> Cut {
+    let mut scanner = Scanner { bytes: shape, at: 0 };
+    let (mut cut, mut buffer) = (Cut::Absent, Vec::new());
+    while let Some(next) = scanner.next() {
+        let Ok(pair) = next else {
+            scanner.skip_word();
+            continue;
+        };
+        // If the pair turns out to be invalid, what clings to it is skipped.
+        let is_followed = shape.get(scanner.at).is_some_and(|next| *next > b' ');
+        if is_followed && (pair.escaped || !pair.key.is_ascii()) {
+            return Cut::Doubtful;
+        }
+        if (pair.value_from.is_none() && !minds_bare_keys) || !may_be_called(pair.key, name, &mut buffer) {
+            continue;
+        }
+        let Some(from) = pair.value_from.filter(|_| cut == Cut::Absent && pair.key.is_ascii()) else { return Cut::Doubtful };
+        let is_quoted = shape.get(from) == Some(&b'"');
+        let start = from + usize::from(is_quoted);
+        cut = Cut::Part { bytes: start..start + pair.value.len(), is_quoted };
+    }
+    cut
+}
+
+/// Whether a key of a shape can become the label `name`. A token leaves a digit or a `_` in it.
+fn may_be_called(key: &[u8], name: &str, buffer: &mut Vec<u8>) -> bool {
+    if key.contains(&SLOT) {
+        let has_its_letters = key.iter().all(|byte| !byte.is_ascii_alphabetic() || name.as_bytes().contains(byte));
+        return has_its_letters && name.bytes().any(|byte| byte == b'_' || byte.is_ascii_digit());
+    }
+    if key.last().is_some_and(|last| last.is_ascii_alphabetic() && name.as_bytes().last() != Some(last)) {
+        return false;
+    }
+    buffer.clear();
+    push_sanitised(buffer, key, true);
+    buffer == name.as_bytes()
 }
 
 /// Parses a key expression: a bare word or a quoted string.

@@ -2,7 +2,6 @@
 
 use super::extract::{Extractor, Flow};
 use super::json::push_sanitised;
-use crate::exec::{CaptureUse, Reduction};
 use crate::pattern::{PatternElement, parts};
 use crate::regex::{Flags, RegexError, capture_groups, compile};
 use memchr::memmem::Finder;
@@ -62,19 +61,14 @@ impl PatternParser {
         parser
     }
 
-    /// What it needs of lines, if only the labels for which `is_used` holds matter.
-    pub(crate) fn reduction(&self, is_used: impl Fn(&str) -> bool) -> Reduction {
-        let capture = |(label, end): &(String, Option<Finder<'static>>)| CaptureUse {
-            is_used: !label.is_empty() && is_used(label),
-            delimiter: end.as_ref().map(|end| end.needle().to_vec()),
-        };
-        Reduction::Captures { prefix: self.start.clone(), captures: self.captures.iter().map(capture).collect() }
+    pub(crate) fn labels(&self) -> impl Iterator<Item = &str> {
+        self.captures.iter().map(|(label, _)| label.as_str()).filter(|label| !label.is_empty())
     }
 
-    /// Whether no literal that ends a capture can begin in `text`.
-    #[inline]
-    pub(crate) fn cannot_end_within(&self, text: &[u8]) -> bool {
-        self.captures.iter().filter_map(|(_, end)| end.as_ref()?.needle().first()).all(|first| !text.contains(first))
+    /// The prefix, and the literals that end the captures up to that of `label`.
+    pub(crate) fn way_to(&self, label: &str) -> Option<(&[u8], Vec<Option<&Finder<'static>>>)> {
+        let last = self.captures.iter().position(|(own, _)| own == label)?;
+        Some((&self.start, self.captures[..=last].iter().map(|(_, end)| end.as_ref()).collect()))
     }
 
     /// Extracts the text between literals as labels. If a literal is missing, the capture before it takes the rest of the line.

@@ -1,11 +1,30 @@
-//! Evaluates leading label filters on columns, before searching lines.
-//!
-//! Such a filter sees only stream labels and metadata, and is evaluated once per word of a dictionary column. Filters that can set an error
-//! still run row by row, as do all stages after them.
+//! Runs label filters on vectors, and the parsers before them.
 
-use crate::exec::{LabelItem, Step};
+use crate::exec::{LabelItem, Step, names_error};
+use std::collections::BTreeSet;
 
-/// The number of leading steps that can be evaluated on columns.
+/// Reading a label goes through all steps before it, and through their expressions.
+const STEPS_MAX: usize = 64;
+const EXPRESSIONS_MAX: usize = 64;
+
+/// The number of leading steps that vectors are able to run.
+pub(super) fn vector_steps(steps: &[Step], reads_columns: bool) -> usize {
+    let is_able = |step: &&Step| match step {
+        Step::Filter(_) | Step::Keep(_) => true,
+        Step::Drop(items) => items.iter().all(|item| item.takes_any() || !names_error(&item.name)),
+        Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Pattern(_) => {
+            let names = step.named_labels();
+            reads_columns && names.len() <= EXPRESSIONS_MAX && BTreeSet::from_iter(&names).len() == names.len()
+        }
+        _ => false,
+    };
+    let able = &steps[..steps.iter().take(STEPS_MAX).take_while(is_able).count()];
+    // Vectors leave a removed label in doubt, so they pass over a removal only to reach a filter or a parser.
+    let useful = able.iter().rposition(|step| step.is_parser() || matches!(step, Step::Filter(_))).map_or(0, |last| last + 1);
+    useful + able[useful..].iter().take_while(|step| !step.removes_labels()).count()
+}
+
+/// The number of leading steps that see only stream labels and metadata, and set no error. They run before lines are searched.
 pub(super) fn leading(steps: &[Step]) -> usize {
     let decides = |step: &&Step| match step {
         Step::Filter(condition) => condition.is_text_only(),
@@ -19,4 +38,9 @@ pub(super) fn leading(steps: &[Step]) -> usize {
 #[cfg(test)]
 mod tests {
     super::super::tests::same_answers_without!(FiltersByColumn);
+}
+
+#[cfg(test)]
+mod series_tests {
+    super::super::tests::same_answers_without!(SeriesByColumn);
 }

@@ -30,7 +30,7 @@ struct Source {
     escapes: bool,
     /// Whether a value with escapes always follows a quote.
     quoted: bool,
-    /// Set if every parsed label is a whole field of this parser.
+    /// Set if every parsed label is a whole field of this parser. `logfmt` also stands for both.
     fields_of: Option<FieldParser>,
 }
 
@@ -38,8 +38,8 @@ struct Source {
 pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     let (mut filters, mut probes) = (Vec::new(), Vec::new());
     let (mut source, mut written) = (None::<Source>, HashSet::<String>::new());
-    for (at, step) in steps.iter().enumerate() {
-        let fields_of = field_parser(step).filter(|parser| source.is_none_or(|source| source.fields_of == Some(*parser)));
+    for step in steps {
+        let fields_of = field_parser(step).and_then(|parser| source.map_or(Some(parser), |source| Some(source.fields_of?.max(parser))));
         match step {
             Step::Filter(condition) => {
                 let Some(source) = source else { continue };
@@ -49,7 +49,7 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
                     continue;
                 }
                 probes.push(probe(condition, source));
-                filters.extend(filter(at, condition, source));
+                filters.extend(filter(condition, source));
             }
             Step::Json | Step::Logfmt(_) | Step::LogfmtKeys { .. } => {
                 source = Some(Source { escapes: true, quoted: source.is_none_or(|source| source.quoted), fields_of });
@@ -132,7 +132,7 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
 }
 
 /// The condition's implied line filter, if it requires a literal of useful length.
-fn filter(step: usize, condition: &Condition, source: Source) -> Option<ImpliedFilter> {
+fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     let mut texts = alternatives(condition, source)?;
     if source.escapes {
         texts.push(ASCII_ESCAPE.to_owned());
@@ -142,7 +142,7 @@ fn filter(step: usize, condition: &Condition, source: Source) -> Option<ImpliedF
     let mut names = Vec::new();
     condition.each_name(&mut |name| names.push(name.to_owned()));
     let filter = LineFilter { op: LineOp::Contains, operands: texts.into_iter().map(LineOperand::Text).collect() };
-    LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { step, names, matcher, text: filter.to_string() })
+    LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { names, matcher, text: filter.to_string() })
 }
 
 /// Every matching line contains one of these strings, unless it uses escapes.
@@ -199,7 +199,7 @@ mod tests {
         check(r#"| json | m=~".*xx.*""#, r#"|= "\\u00" or "xx""#, r"(m=? | xx | \u0078 | x\u0078)");
         check(r#"| json a="b" | a="xx""#, r#"|= "\\u00" or "xx""#, r"(a=xx | (json:xx & (xx | \u0078 | x\u0078)))");
         check(r#"| json a="b[0]" | a="xx""#, r#"|= "\\u00" or "xx""#, r"(a=xx | xx | \u0078 | x\u0078)");
-        check(r#"| json | logfmt | a="xx""#, r#"|= "\\u00" or "xx""#, r#"(a=xx | xx | "\u0078 | "x\u0078)"#);
+        check(r#"| json | logfmt | a="xx""#, r#"|= "\\u00" or "xx""#, r#"(a=xx | (logfmt:xx & (xx | "\u0078 | "x\u0078)))"#);
         check(r#"| json | a="xx" or b="yy""#, r#"|= "\\u00" or "xx" or "yy""#, &format!("(a=xx | {xx} | b=yy | {yy})"));
         check(r#"| json | a="xx", b>5"#, r#"|= "\\u00" or "xx""#, &format!("(a=xx | {xx})"));
     }

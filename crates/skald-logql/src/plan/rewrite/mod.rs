@@ -1,6 +1,6 @@
 //! Rewrites: optimisations that never change a result.
 //!
-//! Each has a name, a file, and a test that compares results with and without it. [`Rewrites::NONE`] gives the plain plan, which reads
+//! Each has a name and a test that compares results with and without it. [`Rewrites::NONE`] gives the plain plan, which reads
 //! every entry of the selected streams in full, runs the stages row by row, and sums above the leaves. It holds more series at once, so it
 //! may fail when the optimised plan does not. If both succeed, their results are equal up to floating-point rounding.
 //!
@@ -19,20 +19,17 @@ mod filters_by_column;
 mod literals_from_filters;
 mod matchers_from_filters;
 mod needed_columns;
-mod reduced_lines;
-mod series_by_column;
 mod sum_at_leaf;
 #[cfg(test)]
 pub(in crate::plan) mod tests;
 mod top_at_leaf;
 
-use crate::exec::{Hints, LineMatcher, Pipeline, PipelineParts, PlannedStage, Reduction, RequiredColumns, StageRuns, Step};
+use crate::exec::{Hints, LineMatcher, Pipeline, PipelineParts, PlannedStage, RequiredColumns, StageRuns, Step};
 use serde::{Deserialize, Serialize};
 
 pub(super) use {
     count_at_leaf::only_counts,
     counts_from_directory::counts_runs,
-    series_by_column::finds_series_by_column,
     sum_at_leaf::{LeafGrouping, adds_up},
     top_at_leaf::top_of,
 };
@@ -42,8 +39,8 @@ pub(super) use {
 pub enum Rewrite {
     /// Reads only the columns and line data (none, lengths or bytes) that the stages and the result use.
     NeededColumns,
-    /// For columnar lines, reads only the fields that stages use, and skips blocks by their numeric bounds.
-    ReducedLines,
+    /// Takes fields and captures from the columns of stored lines, and searches those instead of the lines.
+    FieldsByColumn,
     /// Turns label filters into stream matchers if stream labels decide them.
     MatchersFromFilters,
     /// Derives a line filter from a label filter that follows a parser.
@@ -52,7 +49,7 @@ pub enum Rewrite {
     BlocksFromFilters,
     /// Evaluates leading label filters on columns, before searching lines.
     FiltersByColumn,
-    /// Maps rows to series by stream and dictionary word, if no stage creates labels.
+    /// Maps rows to series by the ids of their labels.
     SeriesByColumn,
     /// Pushes a `sum` of counts or sums into the leaf, which then groups by the sum's labels instead of all labels.
     SumAtLeaf,
@@ -74,7 +71,7 @@ impl Rewrite {
     /// Every rewrite, in the order in which they take effect.
     pub const ALL: [Rewrite; 12] = [
         Rewrite::NeededColumns,
-        Rewrite::ReducedLines,
+        Rewrite::FieldsByColumn,
         Rewrite::MatchersFromFilters,
         Rewrite::LiteralsFromFilters,
         Rewrite::BlocksFromFilters,
@@ -91,7 +88,7 @@ impl Rewrite {
     pub fn name(self) -> &'static str {
         match self {
             Rewrite::NeededColumns => "needed_columns",
-            Rewrite::ReducedLines => "reduced_lines",
+            Rewrite::FieldsByColumn => "fields_by_column",
             Rewrite::MatchersFromFilters => "matchers_from_filters",
             Rewrite::LiteralsFromFilters => "literals_from_filters",
             Rewrite::BlocksFromFilters => "blocks_from_filters",
@@ -151,9 +148,8 @@ pub(super) fn pipeline(
             applied = applied.with(rewrite);
         }
     };
-    let reduction =
-        if on(Rewrite::ReducedLines) { reduced_lines::reduction(&line_filters, &steps, &hints, result.lines) } else { Reduction::None };
-    note(Rewrite::ReducedLines, !matches!(reduction, Reduction::None));
+    let reads_columns = on(Rewrite::FieldsByColumn);
+    let vector_steps = if on(Rewrite::FiltersByColumn) { filters_by_column::vector_steps(&steps, reads_columns) } else { 0 };
     let needs = if on(Rewrite::NeededColumns) {
         needed_columns::of_stages(&line_filters, &steps, &hints, result)
     } else {
@@ -167,7 +163,7 @@ pub(super) fn pipeline(
     note(Rewrite::LiteralsFromFilters, !implied.is_empty());
     let probe = blocks_from_filters::probe(on(Rewrite::BlocksFromFilters), &line_filters, &steps, literals);
     note(Rewrite::BlocksFromFilters, !probe.is_anything());
-    let by_column = if on(Rewrite::FiltersByColumn) { filters_by_column::leading(&steps) } else { 0 };
+    let by_column = filters_by_column::leading(&steps[..vector_steps]);
     note(Rewrite::FiltersByColumn, by_column > 0);
     let mut stages: Vec<PlannedStage> = Vec::new();
     let mut describe = |texts: &mut dyn Iterator<Item = String>, runs| stages.extend(texts.map(|text| PlannedStage { text, runs }));
@@ -187,7 +183,8 @@ pub(super) fn pipeline(
         needs,
         probe,
         skips_blocks,
-        reduction,
+        reads_columns,
+        vector_steps,
         stream_tests,
         by_column,
         rewrites,

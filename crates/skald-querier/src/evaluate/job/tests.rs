@@ -7,7 +7,7 @@ use crate::request::work::tests::work;
 use crate::sources::unit::units;
 use crate::testing::{World, tenant};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{Batch, EvalError, LeafState, Probe, Reduction, RequiredColumns, Selection, Stats};
+use skald_logql::exec::{Batch, EvalError, LeafState, Probe, RequiredColumns, Selection, Stats};
 use skald_logql::plan::{Direction, Params as PlanParams, Plan, Rewrites};
 use skald_model::{RowsBuilder, TimeRange};
 use std::time::Duration;
@@ -34,14 +34,7 @@ impl Operator for Holds {
 
 fn shared_by<S: Operator, F: Fn() -> S + Send + Sync + 'static>(work: &Work, new_state: F) -> Shared<Together<F>> {
     let needs = RequiredColumns { lines: LineNeed::None, columns: skald_logql::exec::Columns::All };
-    let reading = Reading {
-        needs,
-        probe: Probe::All(Vec::new()),
-        reduction: Reduction::None,
-        choice: Default::default(),
-        laziness: Laziness::Whole,
-        slice: None,
-    };
+    let reading = Reading { needs, probe: Probe::All(Vec::new()), pipeline: None, laziness: Laziness::Whole, slice: None };
     Shared::new(Arc::new(Together(new_state)), &[], reading, work, Outcome::default())
 }
 

@@ -101,9 +101,6 @@ impl Operator for Counting {
     }
 
     fn add_columns(&mut self, frame: &mut ColumnarFrame<'_>, runs: &mut [FrameRun<'_>]) -> Result<u64, FormatError> {
-        if !self.plan.pipeline().stages().is_empty() {
-            return Ok(0);
-        }
         runs.iter_mut().for_each(|run| *run.wanted = self.in_range(&run.batch, run.wanted));
         columns::count(frame, runs, &mut self.reader, &mut self.tally)
     }
@@ -122,6 +119,6 @@ impl Operator for Counting {
     }
 
     fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.plan.pipeline().rows_wanted(batch, &self.in_range(batch, selection))
+        self.in_range(batch, selection)
     }
 }

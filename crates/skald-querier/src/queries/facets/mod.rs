@@ -1,6 +1,6 @@
 //! Facets: the fields of the lines that a query selects, with their most frequent values.
 //!
-//! One pass counts all. A query without stages takes stored rows from their columns (`columns`); other rows are read as lines (`count`).
+//! One pass counts all. Stored rows that vectors have passed are taken from their columns (`columns`); other rows are read as lines (`count`).
 //! Both fill a `tally`, which keeps within its share of the memory by forgetting the rarest values of the largest fields (`values`).
 
 mod answer;

@@ -80,12 +80,17 @@ fn field<'a>(facets: &'a Value, name: &str) -> &'a Value {
 #[test]
 fn columns_text_and_memory_agree() {
     for seed in 0..u64::from(skald_testkit::property(64).cases) {
-        let version = if seed % 5 == 4 { FormatVersion::V3 } else { FormatVersion::V4 };
+        let version = if seed % 5 == 4 { FormatVersion::V3 } else { FormatVersion::V5 };
         let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3 * 2), columnar, ..WriterOptions::quick(version) });
         let streams = streams(seed);
         let [memory, text, columns] = [None, options(false), options(true)].map(|options| world(Config::default(), &streams, options));
-        for (stages, more) in [("", ""), ("", "start=10&end=100"), ("", "field=n&field=a_b&field=n_extracted"), ("| json | n != `200`", "")]
-        {
+        for (stages, more) in [
+            ("", ""),
+            ("", "start=10&end=100"),
+            ("", "field=n&field=a_b&field=n_extracted"),
+            ("| json | n != `200`", ""),
+            ("!= `ok` | json | logfmt | drop __error__, __error_details__ | a != `404`", ""),
+        ] {
             let ask = |world| facets(world, &format!("{ALL} {stages}"), &format!("values=1000&max_fields=1000&{more}"));
             let want = ask(&memory);
             assert!(want["total"] != 0 || !stages.is_empty());

@@ -191,7 +191,7 @@ impl Operator for Paging {
     }
 
     fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.shared.plan.pipeline().rows_wanted(batch, &self.in_reach(batch, selection))
+        self.in_reach(batch, selection)
     }
 
     fn is_settled(&self, min: Timestamp, max: Timestamp) -> bool {

@@ -1,18 +1,17 @@
-use crate::evaluate::{Laziness, Reading};
-use crate::sources::unit::units;
+mod paths;
+
 use crate::testing::{World, tenant};
 use axum::body::Body;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use skald_block::{FormatVersion, WriterOptions};
 use skald_config::{Config, Limits};
-use skald_logql::exec::{Batch, EvalError, FieldReader, LogCollector, Selection, Stats};
-use skald_logql::plan::{Params, Plan, plan};
+use skald_logql::exec::FieldReader;
+use skald_logql::plan::{Rewrite, Rewrites};
 use skald_model::{Labels, Rows, RowsBuilder, TimeRange, Timestamp};
 use skald_runtime::identified;
 use skald_store::ObjectStore;
 use skald_testkit::{InlinePool, SeededRandom, labels, log_lines};
-use std::sync::Arc;
 use tower::ServiceExt;
 
 #[rustfmt::skip]
@@ -20,6 +19,7 @@ const PARSERS: &[&str] = &[
     "| json", "| json", "| json", "| logfmt", "| logfmt", "| logfmt --strict", "| logfmt --keep-empty", "| json | logfmt", "| logfmt | json", "| json a, n", "| logfmt n, a=\"b\"",
     "| json a=\"a.b\", n=\"b.n\", b=\"b\"", "| json a=\"a[1].a\", n=`[\"a.b\"]`", "| logfmt --strict n=\"a_b\"", "| json b=\"n\" | json", "| unpack", "| pattern \"<a> <n> <_>\"", "",
     "| pattern `<_>=<n> <b>`", "| pattern `took <n> <_> <a>`", "| pattern `<_>\":<a>,<_>0<n>`",
+    "| json | logfmt | drop __error__, __error_details__", "| json | logfmt | drop __error__", "| logfmt | json n", "|= `0` | json", "!~ `ok.+` | logfmt",
     "|= \"0\"", "!= \"ok\"", "|~ \"(?i)ERROR|get\"",
 ];
 #[rustfmt::skip]
@@ -27,10 +27,12 @@ const STAGES: &[&str] = &[
     "| NAME >= 500", "| NAME > 499.5", "| NAME < 200", "| NAME <= 200", "| NAME == 404", "| NAME != 200", "| NAME > 100 and NAME < 500", "| NAME > 500 or NAME=\"ok\"", "| NAME > 300ms",
     "| NAME=\"error\"", "| NAME=\"200\"", "| NAME=~\"ok|404|600\"", "| NAME=\"\"", "| NAME!=\"200\"", "| NAME=~\".*0\"", "| __error__=\"\"", "| __error__!=\"\"", "| drop __error__, __error_details__", "| drop NAME", "| keep NAME, NAME",
     "| label_format b=NAME", "| label_format a=`{{.NAME}}{{__timestamp__ | unixEpoch}}`", "| label_format a=`{{__line__ | len}}`", "| line_format `{{.NAME}}`", "|= \"error\"", "!= \"error\"",
+    "| NAME = ip(`10.0.0.0/24`)", "| (NAME > 1 and NAME < 500) or NAME=``", "| NAME >= 999999999999999", "| label_format a=`{{div 9 .NAME}}`", "| drop NAME=`200`", "| n=`200` or (n!=`404` and n=~`.*4.*`)",
     "!~ \"GET|404\"", "|~ \"(?i)OK|err.r\"", "|= `:500`", "|= `10.0.1.2`", "!> `<_>ms<_>`",
 ];
 #[rustfmt::skip]
 const QUERIES: &[&str] = &[
+    "LOG | sort by (NAME desc)", "LOG | sort by (NAME, NAME) | dedup NAME", "count_over_time(LOG | __error__=`` [1m])",
     "LOG", "LOG", "sum(count_over_time(LOG [1m]))", "sum by (NAME) (count_over_time(LOG [1m]))", "sum by (NAME, NAME, __error__) (rate(LOG [30s]))", "sum by (NAME) (bytes_over_time(LOG [1m]))",
     "sum without (msg) (count_over_time(LOG | drop __error__ [3s]))", "max_over_time(LOG | unwrap NAME | __error__=\"\" [1m]) by (NAME)", "min_over_time(LOG | unwrap NAME [1m]) by (app)",
     "quantile_over_time(0.5, LOG | unwrap duration(NAME) | __error__=\"\" [2m]) by (NAME)", "sum by (NAME) (sum_over_time(LOG | unwrap NAME | NAME > 200 [45s]))", "topk(3, sum by (NAME) (count_over_time(LOG | drop __error__ [1m])))",
@@ -41,8 +43,40 @@ const NAMES: &[&str] =
 fn query(random: &SeededRandom) -> String {
     let pick = |all: &[&'static str]| all[random.below(all.len() as u64) as usize];
     let stages = |count| (0..count).map(|_| pick(STAGES)).collect::<Vec<_>>().join(" ");
-    let log = format!("{{app=~\".+\"}} {} {} {}", stages(random.below(6) / 5), pick(PARSERS), stages(random.below(3)));
+    let log = format!("{{app=~\".+\"}} {} {} {}", stages(random.below(6) / 5), pick(PARSERS), stages(random.below(4)));
     pick(QUERIES).replace("LOG", &log).split("NAME").map(str::to_owned).reduce(|text, more| text + pick(NAMES) + &more).unwrap_or_default()
+}
+
+/// Lines as an audit log, a proxy and klog write them, with names that collide or repeat. Each `%` becomes a number.
+#[rustfmt::skip]
+const PROGRAM_LINES: &[&str] = &[
+    r#"{"kind":"Event","a":{"b":"user#","groups":["x","y"]},"b":{"metadata":{},"n":%},"n":%,"k8s.io/decision":"allow"}"#,
+    r#"{"kind":"Event","a":[%,{"a":%}],"b":{"message":"\"x\" n=% not found"},"n":{"n":%}}"#,
+    r#"{"a":"10.0.0.%","a-b":"/stock/%?x=1\u0026page=%","n":"%","b":"","app":"ok"}"#,
+    r#"{"n":%,"app":%,"b":null,"a":"%ms","trace":"error"}"#,
+    r#"{"a.b":%,"a_b":%,"n":null,"n":%,"__error__":"ok"}"#,
+    r#"I1228 11:57:19.% % httplog.go:134] "HTTP" a="GET" b="/api/v%?x=1" a-b="%µs" n=%"#,
+    r#"E1228 11:57:19.% % run.go:7] "n=% failed" a="\"%\"\n"b=% n/n=% n trace="#,
+    r#"[%] took % in 10.0.0.% app=% __error__=ok"#,
+    r#"a=ok n=% b="" app=%ms __error__=%"#,
+];
+/// At the edges of what is exact as a float, and of what is a number.
+const EDGE_NUMBERS: &[&str] = &["999999999999999", "1000000000000000", "0.0000000000001", "-0", "0500", "5e2", "499.50", "1.", "-"];
+
+fn program_lines(seed: u64, count: usize) -> Vec<Vec<u8>> {
+    let random = SeededRandom::new(seed);
+    let pick = |all: &[&'static str]| all[random.below(all.len() as u64) as usize];
+    let shapes: Vec<&str> = (0..=random.below(4)).map(|_| pick(PROGRAM_LINES)).collect();
+    let kinds = 1 + random.below(30);
+    let number = || match random.below(kinds) {
+        0 => pick(&["200", "404", "500"]).to_owned(),
+        3 | 4 => format!("{}.{}", 400 + random.below(200), pick(&["5", "25", "00"])),
+        20 => pick(EDGE_NUMBERS).to_owned(),
+        21 | 22 => (999_999_999_999_990 + random.below(20)).to_string(),
+        _ => random.below(700).to_string(),
+    };
+    let line = |_| pick(&shapes).split('%').map(str::to_owned).reduce(|line, more| line + &number() + &more).unwrap_or_default();
+    (0..count).map(line).map(String::into_bytes).collect()
 }
 
 /// Two lines per second. If `metadata` is set, a third of them have metadata with that name.
@@ -79,17 +113,21 @@ async fn ask(world: &World, query: &str, direction: &str) -> Value {
 #[tokio::test]
 async fn answers_from_columns_from_text_and_from_memory_are_equal() {
     let (mut asked, mut with_results) = (0, 0);
-    for seed in 0..u64::from(skald_testkit::property(24).cases) {
+    for seed in 0..u64::from(skald_testkit::property(30).cases) {
         let random = SeededRandom::new(seed);
-        let (lines, metadata) = (log_lines(seed, 330), [None, None, Some("trace"), Some("n")][random.below(4) as usize]);
+        let lines = if seed % 2 == 0 { log_lines(seed, 330) } else { program_lines(seed, 330) };
+        let metadata = [None, None, Some("trace"), Some("n"), Some("app")][random.below(5) as usize];
         let streams =
             [(labels(&[("app", "a")]), rows(&lines[..270], metadata)), (labels(&[("app", "b"), ("n", "501")]), rows(&lines[270..], None))];
-        let version = if seed % 4 == 3 { FormatVersion::V3 } else { FormatVersion::V4 };
-        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3), columnar, ..WriterOptions::quick(version) });
+        let version = FormatVersion::at_most(3 + seed as usize % 5);
+        let options = |columnar| Some(WriterOptions { block_bytes: 5000 << (seed % 3 * 2), columnar, ..WriterOptions::quick(version) });
         let [memory, text, columns] = [None, options(false), options(true)].map(|options| world(&streams, options));
+        let mut by_row = world(&streams, None);
+        by_row.querier = by_row.querier.with_rewrites(Rewrites::ALL.without(Rewrite::FiltersByColumn).without(Rewrite::SeriesByColumn));
         for direction in ["forward", "backward"].repeat(12) {
             let query = query(&random);
-            let want = ask(&memory, &query, direction).await["result"].take();
+            let want = ask(&by_row, &query, direction).await["result"].take();
+            assert_eq!(ask(&memory, &query, direction).await["result"], want, "seed {seed}, memory: {query}");
             assert_eq!(ask(&text, &query, direction).await["result"], want, "seed {seed}, text: {query}");
             assert_eq!(ask(&columns, &query, direction).await["result"], want, "seed {seed}, columns: {query}");
             asked += 1;
@@ -126,7 +164,7 @@ async fn answers_about_a_fleet_from_columns_from_text_and_from_memory_are_equal(
         let streams = [(labels(&[("app", "a")]), Rows::from_columns(times, ends, lines, of_service.columns().to_vec()).expect("they fit"))];
         let options = |version| Some(WriterOptions { block_bytes: 40_000, ..WriterOptions::quick(version) });
         let [memory, text, columns] =
-            [None, options(FormatVersion::V3), options(FormatVersion::V4)].map(|options| world(&streams, options));
+            [None, options(FormatVersion::V3), options(FormatVersion::V5)].map(|options| world(&streams, options));
         for query in (0..3).flat_map(|_| queries_about(&streams[0].1, &random)) {
             let want = ask(&memory, &query, "backward").await["result"].take();
             assert_eq!(ask(&text, &query, "backward").await["result"], want, "seed {seed}, text: {query}");
@@ -145,7 +183,7 @@ async fn ignoring_case_loses_no_stored_line() {
         let lines: Vec<String> = skald_testkit::fleet::service_entries(seed, 120).into_iter().map(|entry| entry.line).collect();
         let streams = [(labels(&[("app", "Shop 1")]), rows(&lines, None))];
         let options = |version| Some(WriterOptions { block_bytes: 10_000, ..WriterOptions::quick(version) });
-        let worlds = [None, options(FormatVersion::V3), options(FormatVersion::V4)].map(|options| world(&streams, options));
+        let worlds = [None, options(FormatVersion::V3), options(FormatVersion::V5)].map(|options| world(&streams, options));
         worlds[2].index(&tenant("fake"));
         for _ in 0..4 {
             let line = &lines[random.below(120) as usize];
@@ -297,68 +335,6 @@ async fn blocks_that_wait_for_their_second_step_stay_within_the_budget() {
     // Most blocks have a match, and the limit is never reached.
     let found = ask(&world, r#"{app="a"} | url=~"^.*[05]00$" | keep app"#, "backward").await["result"].take();
     assert_eq!(found[0]["values"].as_array().map(Vec::len), Some(24), "{found}");
-}
-
-/// Counts the line bytes passed to the stages.
-struct Given(LogCollector, usize);
-
-impl super::Operator for Given {
-    type Output = ();
-
-    fn add(&mut self, batch: &Batch<'_>, _selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
-        self.1 += batch.reduced.map(|reduced| reduced.distinct).or(batch.lines).map_or(0, |lines| lines.bytes.len());
-        Ok(Stats::default())
-    }
-
-    fn rows_wanted(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
-        self.0.rows_wanted(batch, selection)
-    }
-
-    fn merge(&mut self, _other: Self) -> Result<(), EvalError> {
-        Ok(())
-    }
-
-    fn finish(self) {}
-
-    fn heap_bytes(&self) -> usize {
-        0
-    }
-}
-
-#[tokio::test]
-async fn only_the_blocks_rows_and_fields_that_matter_are_decoded() {
-    let line =
-        |row| format!(r#"{{"id":{},"status":{}}}"#, 1000 + row, if row == 77 { r#"500,"msg":"fail""# } else { r#"200,"msg":"fine""# });
-    let lines: Vec<String> = (0..600).map(line).collect();
-    let (len, options) = (lines[0].len(), WriterOptions { block_bytes: 300 * lines[0].len(), ..WriterOptions::dense() });
-    let world = world(&[(labels(&[("app", "a")]), rows(&lines, None))], Some(options));
-    let caller = world.querier.caller(vec![tenant("fake")], Default::default());
-    let planned = |query: &str, limit| {
-        let params = Params { limit, ..Params::over(Timestamp(0), Timestamp::from_secs(400)) };
-        plan(&skald_logql::parse(query).expect("valid"), &params).expect("valid")
-    };
-    let Plan::Log(all) = planned(r#"{app="a"}"#, usize::MAX) else { panic!("a log query") };
-    for (query, blocks, bytes) in [
-        (r#"sum(count_over_time({app="a"} | json | status >= 500 [1h]))"#, 1, 2 * r#"{"status":200}"#.len()),
-        (r#"sum(count_over_time({app="a"} !~ "fail.+" [1h]))"#, 2, len),
-        (r#"sum(count_over_time({app="a"} |= "msg" != "fail" [1h]))"#, 2, "msg|msg|fail|msg|".len()),
-        (r#"sum by (a) (count_over_time({app="a"} | pattern `<_>,"status":<a>,` [1h]))"#, 2, 3 * r#","status":200,"#.len()),
-        (r#"{app="a"} | json | status > 500"#, 0, 0),
-        (r#"{app="a"} | json | msg != "fine""#, 2, len),
-        (r#"{app="a"} |= "fai""#, 2, len),
-        (r#"{app="a"}"#, 2, 2 * 5 * len),
-    ] {
-        let (reading, log) = match planned(query, 5) {
-            Plan::Arranged(_) => unreachable!("no query is arranged"),
-            Plan::Log(log) => (Reading::of(log.pipeline(), Laziness::Whole), log),
-            Plan::Metric(metric) => (Reading::of(metric.leaves()[0].pipeline(), Laziness::Whole), all.clone()),
-        };
-        let mut sources = world.querier.sources(&caller, Arc::new(all.clone()), TimeRange::ALL).await.expect("it can be read");
-        let reader = world.querier.reader(&caller);
-        let (states, outcome) =
-            reader.evaluate(units(&mut sources), reading, move || Given(log.collector(), 0)).await.expect("it can be read");
-        assert_eq!((outcome.stats.blocks_read, states.iter().map(|state| state.1).sum()), (blocks, bytes), "{query}");
-    }
 }
 
 /// The response of a detected fields endpoint.

@@ -1,0 +1,190 @@
+//! Reads the fields of a block: by its field map where that can tell, and else by its shapes.
+
+use super::field_map::FieldMap;
+use super::vector::{Picks, starts};
+use super::{ABSENT, ColumnarFrame, Cut, DOUBTFUL, LineKind, NameHash, Syntax, ValueSink, unpacked_max};
+use crate::extent::Unpacker;
+use crate::{BLOCK_LINE_BYTES, BlockEntry, Extent, FormatError};
+
+/// A shape is not searched for fields if it has a longer key path. Nested keys repeat those around them.
+const SEARCHED_PATH_BYTES_MAX: usize = 1024;
+
+/// The field that a reader looks for. A row with several is in doubt.
+pub struct FieldQuery<'q> {
+    pub syntax: Syntax,
+    /// A text with the same ASCII letters and digits as the field's keys, in their order.
+    pub name: &'q [u8],
+    /// Whether keys with those letters and digits are the field's.
+    pub matches: &'q dyn Fn(&[&[u8]]) -> bool,
+    /// Whether an object under these keys puts its row in doubt. Otherwise it is passed over.
+    pub minds_objects: bool,
+}
+
+/// The columnar lines of a block. Its pages are opened when they are first needed.
+pub struct LineColumns<'a> {
+    block: &'a BlockEntry,
+    stored: &'a dyn Fn(&Extent) -> &'a [u8],
+    map: Option<FieldMap<'a>>,
+    frame: LazyFrame<'a>,
+}
+
+enum LazyFrame<'a> {
+    Closed(&'a mut Unpacker),
+    Open(Box<ColumnarFrame<'a>>),
+    Failed(FormatError),
+}
+
+impl LazyFrame<'_> {
+    fn unpacker(&mut self) -> Result<&mut Unpacker, FormatError> {
+        match self {
+            LazyFrame::Closed(unpacker) => Ok(unpacker),
+            LazyFrame::Open(frame) => Ok(frame.unpacker),
+            LazyFrame::Failed(error) => Err(error.clone()),
+        }
+    }
+}
+
+impl<'a> LineColumns<'a> {
+    pub(crate) fn new(block: &'a BlockEntry, stored: &'a dyn Fn(&Extent) -> &'a [u8], unpacker: &'a mut Unpacker) -> Option<Self> {
+        let is_possible = block.is_columnar() && block.line_bytes as usize <= BLOCK_LINE_BYTES;
+        is_possible.then(|| LineColumns { block, stored, map: None, frame: LazyFrame::Closed(unpacker) })
+    }
+
+    /// # Errors
+    /// If the frame is corrupt, or was not fetched.
+    pub fn frame(&mut self) -> Result<&mut ColumnarFrame<'a>, FormatError> {
+        let entry = &self.block.frames[0];
+        let missing = entry.extent.malformed("it was not fetched");
+        if matches!(self.frame, LazyFrame::Closed(_))
+            && !(self.stored)(&entry.extent).is_empty()
+            && let LazyFrame::Closed(unpacker) = std::mem::replace(&mut self.frame, LazyFrame::Failed(missing.clone()))
+        {
+            let opened = ColumnarFrame::open(entry, &self.block.fields, self.stored, unpacker);
+            self.frame = opened.map(Box::new).map_or_else(LazyFrame::Failed, LazyFrame::Open);
+        }
+        match &mut self.frame {
+            LazyFrame::Open(frame) => Ok(frame),
+            LazyFrame::Failed(error) => Err(error.clone()),
+            LazyFrame::Closed(_) => Err(missing),
+        }
+    }
+
+    fn open_map(&mut self) -> Result<(), FormatError> {
+        if let (None, Some(extent)) = (&self.map, self.block.field_map.map(|map| map.extent)) {
+            self.map = Some(FieldMap::open(self.block, extent, (self.stored)(&extent), self.frame.unpacker()?)?);
+        }
+        Ok(())
+    }
+
+    /// The kind of each row, or a single one if all have that.
+    ///
+    /// # Errors
+    /// If a page that it needs is corrupt, or was not fetched.
+    pub fn kinds(&mut self) -> Result<Vec<LineKind>, FormatError> {
+        let of_rows = |kinds: Vec<LineKind>, rows: &[u16]| match kinds.first() {
+            Some(first) if kinds.iter().all(|kind| kind == first) => vec![*first],
+            _ => rows.iter().map(|class| kinds[usize::from(*class)]).collect(),
+        };
+        self.open_map()?;
+        if let Some(map) = &self.map {
+            return Ok(of_rows(map.kinds(), &map.rows));
+        }
+        let frame = self.frame()?;
+        let kinds = frame.shapes.list.iter().map(|shape| LineKind::of_shape(shape.syntax, &frame.texts[shape.text.range()]));
+        Ok(of_rows(kinds.collect(), &frame.rows))
+    }
+
+    /// The ids of a field's values in `rows`, which must ascend. Rows of another syntax have none.
+    ///
+    /// # Errors
+    /// If a page that it needs is corrupt, or was not fetched.
+    pub fn field(&mut self, query: &FieldQuery<'_>, rows: &[u32], sink: &mut dyn ValueSink) -> Result<Vec<u32>, FormatError> {
+        match self.field_by_map(query, rows, sink)? {
+            Some(ids) => Ok(ids),
+            None => {
+                self.frame()?.cut(rows, |syntax, shape| if syntax == Some(query.syntax) { query.locate(shape) } else { Cut::Absent }, sink)
+            }
+        }
+    }
+
+    /// `None` if only the shapes can tell.
+    fn field_by_map(&mut self, query: &FieldQuery<'_>, rows: &[u32], sink: &mut dyn ValueSink) -> Result<Option<Vec<u32>>, FormatError> {
+        self.open_map()?;
+        let Some(map) = &self.map else { return Ok(None) };
+        let hash = NameHash::of(&[query.name]);
+        let unpacker = self.frame.unpacker()?;
+        if map.may_list(hash.as_field(query.syntax), unpacker)? || query.minds_objects && map.may_list(hash.as_object(), unpacker)? {
+            return Ok(None);
+        }
+        let mut found: Option<Vec<u32>> = None;
+        for (number, page) in self.block.fields.iter().enumerate() {
+            if page.name.name_hash() != hash || page.name.syntax != query.syntax || !(query.matches)(&page.name.keys()) {
+                continue;
+            }
+            let extent = Extent { raw_len: self.block.line_bytes, ..page.extent };
+            let ids = read_page(map, number, (extent, (self.stored)(&page.extent)), rows, unpacker, sink)?;
+            let either = |(one, two): (u32, u32)| if one == ABSENT || two == ABSENT { one.max(two) } else { DOUBTFUL };
+            found = Some(match found {
+                None => ids,
+                Some(earlier) => earlier.into_iter().zip(ids).map(either).collect(),
+            });
+        }
+        Ok(Some(found.unwrap_or_else(|| vec![ABSENT; rows.len()])))
+    }
+}
+
+/// The raw length of `extent` is that of the block's lines.
+fn read_page(
+    map: &FieldMap<'_>,
+    page: usize,
+    (extent, stored): (Extent, &[u8]),
+    rows: &[u32],
+    unpacker: &mut Unpacker,
+    sink: &mut dyn ValueSink,
+) -> Result<Vec<u32>, FormatError> {
+    let reader = extent.reader(extent.verified(stored)?);
+    let room = unpacked_max(extent.raw_len as usize);
+    let presence = map.presence(page);
+    if let Some(same @ (2 | 3)) = presence.first().filter(|first| presence.iter().all(|other| other == *first)) {
+        return ColumnarFrame::of_column(extent, reader, map.rows.len(), room, unpacker)?.read_values(0, rows, *same == 3, sink);
+    }
+    let starts = starts(&map.rows, |set| u32::from(presence[set] / 2));
+    let len = starts[map.rows.len()];
+    if len > extent.raw_len {
+        return Err(extent.malformed("the field map gives it too many values"));
+    }
+    let mut ids = vec![ABSENT; rows.len()];
+    let mut picks = [Picks::default(), Picks::default()];
+    for (position, row) in rows.iter().enumerate() {
+        match presence[usize::from(map.rows[*row as usize])] {
+            0 => {}
+            once @ (2 | 3) => picks[usize::from(once - 2)].push(starts[*row as usize], position),
+            _ => ids[position] = DOUBTFUL,
+        }
+    }
+    ColumnarFrame::of_column(extent, reader, len as usize, room, unpacker)?.read_picks(0, picks, sink, &mut ids)?;
+    Ok(ids)
+}
+
+impl FieldQuery<'_> {
+    fn locate(&self, shape: &[u8]) -> Cut {
+        let mut cut = Cut::Absent;
+        let scanned = self.syntax.fields(shape, |field| {
+            if field.path.iter().map(|key| key.len()).sum::<usize>() > SEARCHED_PATH_BYTES_MAX {
+                cut = Cut::Doubtful;
+            } else if (field.slot.is_some() || self.minds_objects) && self.has_letters_of(field.path) && (self.matches)(field.path) {
+                cut = match field.slot {
+                    Some(bytes) if cut == Cut::Absent => Cut::Part { is_quoted: bytes != field.written, bytes },
+                    _ => Cut::Doubtful,
+                };
+            }
+        });
+        scanned.map_or(Cut::Doubtful, |()| cut)
+    }
+
+    /// Compares from the end, where the fields of one object differ.
+    fn has_letters_of(&self, keys: &[&[u8]]) -> bool {
+        let of_keys = keys.iter().rev().flat_map(|key| key.iter().rev()).filter(|byte| byte.is_ascii_alphanumeric());
+        of_keys.eq(self.name.iter().rev().filter(|byte| byte.is_ascii_alphanumeric()))
+    }
+}

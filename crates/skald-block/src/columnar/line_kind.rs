@@ -1,0 +1,83 @@
+//! What parsers can find in a line, as far as its first byte and its `=` signs tell.
+
+use super::{SLOT, Syntax};
+
+const SYNTAX_BITS: u8 = 3;
+const PAIRS: u8 = 4;
+const OPENS_OBJECT: u8 = 8;
+const OPENS_VALUE: u8 = 16;
+
+/// JSON whose labels may take more than this is left to the parser, which has a limit for them.
+const NAMES_BYTES_MAX: usize = 2 << 20;
+const LABEL_BYTES: usize = 64;
+
+/// A line's syntax, and flags for the parsers of other syntaxes. A flag may be set without need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct LineKind(pub(super) u8);
+
+impl LineKind {
+    /// `text` is a line, or the shape of plain text.
+    pub(super) fn of(syntax: Option<Syntax>, text: &[u8]) -> Self {
+        let pairs = if syntax != Some(Syntax::Logfmt) && has_pair(text) { PAIRS } else { 0 };
+        let rest = match syntax {
+            Some(syntax) => syntax as u8,
+            None if text.trim_ascii_start().starts_with(b"{") => OPENS_OBJECT | OPENS_VALUE,
+            None if matches!(text.first(), None | Some(b'[' | b'"')) => OPENS_VALUE,
+            None => 0,
+        };
+        LineKind(pairs | rest)
+    }
+
+    /// For all lines of a shape. Any string of JSON may have a pair.
+    pub(super) fn of_shape(syntax: Option<Syntax>, shape: &[u8]) -> Self {
+        if syntax != Some(Syntax::Json) {
+            return LineKind::of(syntax, shape);
+        }
+        LineKind(Syntax::Json as u8 | PAIRS | if has_vast_names(shape) { OPENS_OBJECT } else { 0 })
+    }
+
+    /// The kind of one line of a shape that has this kind.
+    pub(super) fn narrowed_to(self, line: &[u8]) -> Self {
+        if self.syntax() == Some(Syntax::Json) && !has_pair(line) { LineKind(self.0 & !PAIRS) } else { self }
+    }
+
+    /// `None` for plain text.
+    #[inline]
+    pub fn syntax(self) -> Option<Syntax> {
+        Syntax::numbered(self.0 & SYNTAX_BITS)
+    }
+
+    /// Whether it is not logfmt, but may have a `key=` at its start or after a blank.
+    #[inline]
+    pub fn may_have_pairs(self) -> bool {
+        self.0 & PAIRS != 0
+    }
+
+    /// Whether only `json` itself can tell its fields: plain text that may begin with `{`, after blanks, and JSON with vast names.
+    #[inline]
+    pub fn may_open_object(self) -> bool {
+        self.0 & OPENS_OBJECT != 0
+    }
+
+    /// Whether it is plain text that may be empty, or begin with `{`, `[` or `"`.
+    #[inline]
+    pub fn may_open_value(self) -> bool {
+        self.0 & OPENS_VALUE != 0
+    }
+}
+
+fn has_pair(text: &[u8]) -> bool {
+    memchr::memchr_iter(b'=', text).any(|sign| match text[..sign].iter().rposition(|byte| matches!(byte, 0..=b' ' | b'"' | b'=')) {
+        Some(before) => text[before] <= b' ' && before + 1 < sign,
+        None => sign > 0,
+    })
+}
+
+/// Nested keys repeat those around them, so the names of a line can be far longer than the line.
+fn has_vast_names(shape: &[u8]) -> bool {
+    let mut bytes = 0;
+    if memchr::memchr_iter(SLOT, shape).count() * (shape.len() + LABEL_BYTES) > NAMES_BYTES_MAX {
+        Syntax::Json.fields(shape, |field| bytes += LABEL_BYTES + field.path.iter().map(|key| key.len()).sum::<usize>());
+    }
+    bytes > NAMES_BYTES_MAX
+}

@@ -1,0 +1,264 @@
+//! Which stages of a pipeline run on vectors, and which pages they read.
+
+use crate::ast::CompareOp;
+use crate::exec::parsers::json_path::leading_keys;
+use crate::exec::{Columns, Condition, EXTRACTED, PipelineParts, SeriesKey, Step, Test, Unwrapper, is_plain_name, names_error};
+use skald_block::{BlockEntry, Extent, NameHash, Syntax};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+/// What a pipeline's consumer wants of vectors.
+#[derive(Clone, Copy)]
+pub(crate) enum Goal<'a> {
+    /// That they drop rows. The others are read as entries.
+    Filter,
+    /// Also to know which rows pass, and a label of theirs.
+    Decide(Option<&'a str>),
+    /// To count rows without their entries.
+    Count { key: &'a SeriesKey, unwrap: Option<&'a Unwrapper>, counts_bytes: bool },
+}
+
+#[derive(Debug)]
+pub struct VectorPlan {
+    /// So many of the first steps run on vectors. If it counts, the others run once for each combination of their labels.
+    pub(crate) steps: usize,
+    /// Whether a row that is left, and not doubtful, passes the line filters and those steps.
+    pub(crate) is_exact: bool,
+    pub(crate) counts: bool,
+    counts_bytes: bool,
+    pub(crate) parses: bool,
+    pub(super) searches_lines: bool,
+    reads_all_fields: bool,
+    /// The labels that the other steps and the consumer use.
+    pub(crate) outputs: BTreeSet<String>,
+    /// The step of a parser, and the number of an early filter that it has to run.
+    pub(super) early: Vec<(usize, usize)>,
+    metadata: Columns,
+    /// The labels that parsers may have to find, each with the hashes of the fields that it can come from.
+    fields: Vec<(String, Vec<NameHash>)>,
+    comparisons: Vec<Comparison>,
+}
+
+/// A numeric filter that every entry must pass.
+#[derive(Debug)]
+struct Comparison {
+    /// That of the only parser before it, if any.
+    syntax: Option<Syntax>,
+    name: String,
+    op: CompareOp,
+    value: f64,
+}
+
+impl VectorPlan {
+    /// A goal that the stages do not allow becomes [`Goal::Filter`].
+    pub(crate) fn new(parts: &PipelineParts, goal: Goal<'_>) -> Self {
+        let (able, others) = parts.steps.split_at(parts.vector_steps);
+        let outputs = outputs(goal, able, others);
+        let is_exact = outputs.is_some();
+        let outputs = outputs.unwrap_or_default();
+        let to_last_filter = able.iter().rposition(|step| matches!(step, Step::Filter(_))).map_or(0, |last| last + 1);
+        let steps = if is_exact { able } else { &able[..to_last_filter] };
+        let early = if is_exact { early_filters(parts, steps) } else { Vec::new() };
+
+        let mut metadata = Columns::Names(BTreeSet::new());
+        let mut parsed: BTreeSet<&str> =
+            outputs.iter().chain(early.iter().map(|(_, number)| &parts.hints.early[*number].0)).map(String::as_str).collect();
+        let mut parses = false;
+        for step in steps {
+            parses |= step.is_parser();
+            match step {
+                Step::Filter(condition) if parses => condition.each_name(&mut |name| parsed.extend([name])),
+                Step::Filter(condition) => condition.each_name(&mut |name| metadata.add(name)),
+                Step::JsonPaths(paths) => {
+                    parsed.extend(paths.iter().filter(|(_, path)| leading_keys(path).len() < path.len()).map(|(name, _)| &**name))
+                }
+                _ => {}
+            }
+        }
+        if is_exact && matches!(goal, Goal::Count { key: SeriesKey::Without { .. }, .. }) {
+            metadata = Columns::All;
+            parsed.extend(steps.iter().flat_map(Step::named_labels));
+        }
+        parsed.iter().for_each(|name| metadata.add(name));
+        let fields = parsed.into_iter().filter(|_| parses).map(|name| (name.to_owned(), field_hashes(name, steps))).collect();
+
+        let searches_lines = parts.reads_columns && parts.line_filters.iter().any(|filter| is_exact || !filter.probe().is_anything());
+        VectorPlan {
+            steps: steps.len(),
+            is_exact,
+            counts: is_exact && matches!(goal, Goal::Count { .. }),
+            counts_bytes: is_exact && matches!(goal, Goal::Count { counts_bytes: true, .. }),
+            parses,
+            searches_lines,
+            reads_all_fields: searches_lines || steps.iter().any(|step| matches!(step, Step::Pattern(_))),
+            outputs,
+            early,
+            metadata,
+            fields,
+            comparisons: if parts.skips_blocks { comparisons(&parts.steps) } else { Vec::new() },
+        }
+    }
+
+    /// Whether vectors have nothing to do.
+    pub fn is_idle(&self) -> bool {
+        self.steps == 0 && !self.searches_lines && !self.counts && self.outputs.is_empty()
+    }
+
+    /// Whether only doubtful rows are read as entries.
+    pub fn counts(&self) -> bool {
+        self.counts
+    }
+
+    pub fn needs_line_lengths(&self) -> bool {
+        self.counts_bytes
+    }
+
+    /// Whether it reads the columns of lines.
+    pub fn reads_lines(&self) -> bool {
+        self.parses || self.searches_lines
+    }
+
+    /// Whether it reads some fields of lines, and not all.
+    pub fn reads_few_fields(&self) -> bool {
+        self.parses && !self.reads_all_fields
+    }
+
+    /// The labels that it looks for in lines.
+    pub fn fields(&self) -> impl Iterator<Item = &str> {
+        self.fields.iter().map(|(name, _)| name.as_str()).filter(|name| !names_error(name))
+    }
+
+    /// Whether it needs the metadata of this name.
+    pub fn sees(&self, name: &str) -> bool {
+        self.metadata.contains(name)
+    }
+
+    /// Adds the pages of a block's lines that it reads. `is_label` tells whether the streams to read have a label.
+    pub fn add_line_pages(&self, block: &BlockEntry, is_label: impl Fn(&str) -> bool, pages: &mut Vec<Extent>) {
+        if !self.reads_lines() || !block.is_columnar() {
+            return;
+        }
+        pages.extend(block.field_map.filter(|_| self.parses).map(|map| map.extent));
+        let mut needs_shapes = self.reads_all_fields || block.field_map.is_none_or(|map| map.is_partial);
+        if self.reads_all_fields {
+            pages.extend(block.fields.iter().map(|field| field.extent));
+        }
+        for (name, hashes) in self.fields.iter().filter(|_| !self.reads_all_fields) {
+            let before = pages.len();
+            pages.extend(block.fields.iter().filter(|field| hashes.contains(&field.name.name_hash())).map(|field| field.extent));
+            needs_shapes |= pages.len() == before && !names_error(name) && !is_label(name) && block.columns_named(name).next().is_none();
+        }
+        pages.extend(needs_shapes.then_some(block.frames[0].extent));
+    }
+
+    /// False if the numeric bounds of a block rule out all its rows. `is_label` tells whether any stream to read has a label.
+    pub fn can_pass(&self, block: &BlockEntry, is_label: impl Fn(&str) -> bool) -> bool {
+        self.comparisons.iter().all(|Comparison { syntax, name, op, value }| {
+            let mut columns = block.columns_named(name);
+            let bounds = match (syntax, columns.next(), columns.next()) {
+                (None, Some(column), None) => column.bounds(),
+                (Some(syntax), None, _) => block.ranges.as_ref().and_then(|ranges| ranges.get(*syntax, name)),
+                _ => None,
+            };
+            bounds.is_none_or(|bounds| admits(&bounds, *op, *value)) || is_label(name)
+        })
+    }
+}
+
+/// The labels that the consumer and the `others` steps use. `None` if vectors can only filter.
+fn outputs(goal: Goal<'_>, able: &[Step], others: &[Step]) -> Option<BTreeSet<String>> {
+    let (key, unwrap) = match goal {
+        Goal::Filter => return None,
+        Goal::Decide(label) => return others.is_empty().then(|| label.map(str::to_owned).into_iter().collect()),
+        Goal::Count { key, unwrap, .. } => (key, unwrap),
+    };
+    let mut names: BTreeSet<String> = match key {
+        SeriesKey::By(names) => names.iter().cloned().collect(),
+        SeriesKey::Without { .. } if able.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_)) || step.removes_labels()) => {
+            return None;
+        }
+        SeriesKey::Without { .. } => BTreeSet::new(),
+    };
+    let mut add = |name: &str| names.extend([name.to_owned()]);
+    unwrap.iter().for_each(|unwrap| unwrap.each_name(&mut add));
+    for step in others {
+        match step {
+            Step::Filter(condition) => condition.each_name(&mut add),
+            Step::Drop(_) | Step::Keep(_) => {}
+            Step::LabelFormat(format) if format.templates().all(|template| template.sees_only_fields()) => {
+                format.each_name(&mut add);
+                format.templates().flat_map(|template| template.fields()).for_each(|name| add(name));
+            }
+            _ => return None,
+        }
+    }
+    Some(names)
+}
+
+/// The early filters that a parser has to run, because the filter itself may see another value.
+fn early_filters(parts: &PipelineParts, steps: &[Step]) -> Vec<(usize, usize)> {
+    let mut early = Vec::new();
+    for (number, (name, _)) in parts.hints.early.iter().enumerate() {
+        let own = steps.iter().position(|step| matches!(step, Step::Filter(Condition::One { name: tested, .. }) if tested == name));
+        for parser in (0..steps.len()).filter(|at| matches!(steps[*at], Step::Json | Step::Logfmt(_) | Step::Pattern(_))) {
+            let between = own.and_then(|own| steps.get(parser..own));
+            if !is_plain_name(name) || between.is_none_or(|between| between.iter().any(|step| step.overwrites(name))) {
+                early.push((parser, number));
+            }
+        }
+    }
+    early
+}
+
+fn field_hashes(name: &str, steps: &[Step]) -> Vec<NameHash> {
+    let hash = |name: &str| NameHash::of(&[name.as_bytes()]);
+    let mut hashes = Vec::new();
+    for step in steps {
+        match step {
+            Step::Json | Step::Logfmt(_) => hashes.extend([hash(name), hash(name.trim_end_matches(EXTRACTED))]),
+            Step::JsonPaths(paths) => {
+                hashes.extend(paths.iter().filter(|(label, _)| label == name).map(|(_, path)| NameHash::of(&leading_keys(path))))
+            }
+            Step::LogfmtKeys { keys, .. } => {
+                hashes.extend(keys.iter().filter(|(label, _)| label == name).flat_map(|(_, key)| [hash(name), hash(key)]))
+            }
+            _ => {}
+        }
+    }
+    hashes.dedup();
+    hashes
+}
+
+/// The numeric filters before the first parser, and directly after it.
+fn comparisons(steps: &[Step]) -> Vec<Comparison> {
+    let mut found = Vec::new();
+    let mut syntax = None;
+    for step in steps {
+        match step {
+            Step::Json if syntax.is_none() => syntax = Some(Syntax::Json),
+            Step::Logfmt(_) if syntax.is_none() => syntax = Some(Syntax::Logfmt),
+            Step::Filter(condition) => found.extend(condition.conjuncts().filter_map(|condition| match condition {
+                Condition::One { name, test: Test::Number { op, value, .. } } if is_plain_name(name) => {
+                    Some(Comparison { syntax, name: name.clone(), op: *op, value: *value })
+                }
+                _ => None,
+            })),
+            _ => break,
+        }
+    }
+    found
+}
+
+/// Whether some number within `range` compares to `value` as `op` says. Blocks have bounds only for numbers of up to 15 digits,
+/// so it does not matter that a longer `value` is rounded.
+fn admits(range: &RangeInclusive<f64>, op: CompareOp, value: f64) -> bool {
+    let (min, max) = (*range.start(), *range.end());
+    match op {
+        CompareOp::Equal => range.contains(&value),
+        CompareOp::NotEqual => min != value || max != value,
+        CompareOp::Greater => max > value,
+        CompareOp::GreaterOrEqual => max >= value,
+        CompareOp::Less => min < value,
+        CompareOp::LessOrEqual => min <= value,
+    }
+}

@@ -1,0 +1,137 @@
+//! Which path the rows take, as explain reports it. A silent fallback to whole lines fails here.
+
+use super::*;
+
+const ROWS: u64 = 600;
+const BOTH: &str = "| json | logfmt | drop __error__, __error_details__";
+
+/// `STATUS` is 500 in every hundredth row.
+fn stored(line: impl Fn(u64) -> String, version: FormatVersion) -> World {
+    let random = SeededRandom::new(1);
+    let filled = |row| {
+        let line = line(row).replace("STATUS", if row % 100 == 7 { "500" } else { "200" });
+        line.replace("ROW", &row.to_string()).replace("ID", &format!("{:016x}", random.below(u64::MAX)))
+    };
+    let lines: Vec<String> = (0..ROWS).map(filled).collect();
+    world(&[(labels(&[("app", "a")]), rows(&lines, Some("trace")))], Some(WriterOptions::quick(version)))
+}
+
+/// The operator that reads.
+async fn explained(world: &World, query: &str) -> Value {
+    let path = format!("query_range?explain=true&start=0&end=400&step=400&limit=10&query={}", encoded(query));
+    let mut operator = get(world, &path).await["data"]["plan"]["root"].take();
+    while operator["measured"].is_null() {
+        assert!(operator.is_object(), "{query}");
+        operator = operator["inputs"][0].take();
+    }
+    operator
+}
+
+async fn check(world: &World, query: &str, by_row: u64) {
+    let lines = explained(world, query).await["measured"]["lines"].take();
+    assert_eq!((lines["by_column"].as_u64(), lines["by_row"].as_u64()), (Some(ROWS - by_row), Some(by_row)), "{query}");
+}
+
+fn count(stages: &str) -> String {
+    format!("sum by (verb) (count_over_time({{app=`a`}} {stages} [1h]))")
+}
+
+#[tokio::test]
+async fn fields_of_json_are_filtered_grouped_and_sorted_on_columns() {
+    for version in [FormatVersion::V4, FormatVersion::V5] {
+        let world =
+            stored(|_| r#"{"id":"ID","verb":"get","app":"x","http":{"status":STATUS},"took":ROW,"url":"a\u0026b"}"#.into(), version);
+        for stages in [
+            "| json | http_status >= 500",
+            "| json verb, code=`http.status` | code=`500` or trace > 1",
+            &format!("{BOTH} | took > 9 | __error__=``"),
+            "|= `get` != `absent` | json | app_extracted=`x` | url=`a&b`",
+            "| json | label_format verb=`{{upper .verb}}` | keep verb",
+            "| trace=`600`",
+            "| drop trace | json | keep verb, took | took=`1` or took=`2`",
+        ] {
+            check(&world, &count(stages), 0).await;
+        }
+        check(&world, "quantile_over_time(0.9, {app=`a`} | json | unwrap took [1h]) by (verb, trace)", 0).await;
+        check(&world, "sum by (verb) (bytes_over_time({app=`a`} | json [1h]))", 0).await;
+        check(&world, &format!("{{app=`a`}} {BOTH} | http_status=`500`"), 6).await;
+        check(&world, "{app=`a`} | json | sort by (took desc)", 10).await;
+        check(&world, &count("|= `\"status\":5` | json"), 6).await;
+        check(&world, &count("| json | http_status=500 | label_format verb=`{{__line__}}`"), 6).await;
+    }
+}
+
+#[tokio::test]
+async fn pairs_and_captures_of_text_are_counted_on_columns() {
+    for line in [r#"at=ID verb="get" resp=STATUS"#, r#"IROW ID httplog.go:134] "HTTP" verb="GET" uri="/a?b=ROW" resp=STATUS"#] {
+        let world = stored(|_| line.into(), FormatVersion::V5);
+        for stages in ["| logfmt | resp >= 500", "| logfmt verb, code=`resp` | code=500", BOTH, "| pattern `<_>\"<verb>\"`"] {
+            check(&world, &count(stages), 0).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_doubtful_rows_are_put_together() {
+    let line = |row| match row {
+        1 => r#"{"verb":"get","verb":"put"}"#,
+        2 => r#"{"verb":"cut"#,
+        3 => r#"{"msg":"with verb=get "}"#,
+        4 => "a line of a stack trace",
+        5 => r#"{"msg":"without one"}"#,
+        _ => r#"{"verb":"get","id":"ID"}"#,
+    };
+    let world = stored(|row| line(row).into(), FormatVersion::V5);
+    check(&world, &count(BOTH), 3).await;
+    let operator = explained(&world, &count("| json | __error__=`` | verb=`get`")).await;
+    assert_eq!((&operator["lines"], &operator["fields"]), (&json!("fields"), &json!(["verb"])));
+    let last = operator["stages"].as_array().and_then(|stages| stages.last()).expect("it has stages");
+    assert_eq!((&last["runs"], &last["rows_in"], &last["rows_out"]), (&json!("by column"), &json!(ROWS - 2), &json!(ROWS - 4)));
+}
+
+#[tokio::test]
+async fn a_name_that_also_occurs_without_a_page_stays_on_columns() {
+    // So many ids that the frame is not fetched as a gap between its neighbours.
+    let random = SeededRandom::new(2);
+    let rare = || Vec::from_iter((0..300).map(|_| format!("{:x}", random.below(u64::MAX)))).concat();
+    let line = |row| if row < 3 { format!("verb=put ids={}", rare()) } else { r#"{"verb":"get","id":"ID"}"#.to_owned() };
+    check(&stored(line, FormatVersion::V5), &count(BOTH), 0).await;
+}
+
+#[tokio::test]
+async fn a_stored_line_with_too_many_labels_keeps_its_error() {
+    let members = Vec::from_iter((0..1000).map(|key| format!(r#""a{key}":1"#))).join(",");
+    let line = |row| if row == 9 { format!(r#"{{"{}":{{{members}}}}}"#, "k".repeat(10_000)) } else { r#"{"id":"ID"}"#.to_owned() };
+    let operator = explained(&stored(line, FormatVersion::V5), "{app=`a`} | json | __error__!=`` or app=`b` | keep app").await;
+    assert_eq!(operator["measured"]["lines"]["passed"], 1);
+}
+
+#[tokio::test]
+async fn a_field_takes_as_many_bytes_among_300_shuffled_ones_as_among_10() {
+    let fetched = async |fields: u64, is_shuffled: bool| {
+        let random = SeededRandom::new(1);
+        let line = |_| {
+            let mut pairs: Vec<String> = (2..fields).map(|key| format!(r#""k{key}":{}"#, random.below(1000))).collect();
+            pairs.extend([r#""verb":"get""#.to_owned(), r#""z":{"id":"ID"}"#.to_owned()]);
+            pairs.sort_by_cached_key(|_| if is_shuffled { random.below(1 << 30) } else { 0 });
+            format!("{{{}}}", pairs.join(","))
+        };
+        let measured = explained(&stored(line, FormatVersion::V5), &count("| json | z_id != ``")).await["measured"].take();
+        assert_eq!(measured["lines"]["by_column"], ROWS, "{fields} fields");
+        measured["bytes"]["read_from_store"].as_u64().expect("a number")
+    };
+    let (narrow, wide) = (fetched(10, false).await, fetched(300, true).await);
+    assert!(wide < narrow * 3 / 2, "{wide} and {narrow}");
+}
+
+#[tokio::test]
+async fn a_damaged_field_map_loses_no_row() {
+    let world = stored(|_| r#"{"verb":"get","id":"ID"}"#.into(), FormatVersion::V5);
+    let object = world.catalog.tables(&tenant("fake"), TimeRange::ALL).await[0].objects[0].clone();
+    let (footer, _) = world.catalog.streams_of(&object, &InlinePool).await.expect("it is there");
+    let mut bytes = world.store.get_range(&object.path, 0..object.size).await.expect("it is there").to_vec();
+    bytes[footer.blocks[0].field_map.expect("it has one").extent.offset as usize] ^= 1;
+    world.store.put(&object.path, bytes.into()).await.expect("it is in memory");
+    let lines = explained(&world, &count("| json")).await["measured"]["lines"].take();
+    assert_eq!((&lines["by_row"], &lines["passed"]), (&json!(ROWS), &json!(ROWS)));
+}
