@@ -23,7 +23,7 @@ const BUDGET_SHARE: u64 = 8;
 const DECODED_RATIO: u64 = 16;
 /// Maximum stored size of a selection whose decoded streams are cached for later queries.
 const KEPT_MAX: u64 = 1 << 20;
-/// A selection is broad if it has at least this many streams, and a third of the index.
+/// A selection is broad if it has a third of the index, and at least this many streams or too many references to cache.
 const BROAD_MIN: usize = 1000;
 
 /// Converts a selector to index matchers. `label_values` constrain only streams that have the label. Returns `None` if the index does not
@@ -129,11 +129,13 @@ async fn answer(
     reader.work.check()?;
     let mut used = IndexUse { tables: 1, ..IndexUse::default() };
     let Some(matchers) = matchers else { return Ok((Answered::Silent(IndexFailure { table }), used)) };
-    let (kept, is_broad) = (index.kept_streams(matchers), |streams: usize| skips_broad && streams >= BROAD_MIN.max(index.len() / 3));
-    let at_most = if let Some(KeptStreams::All(streams)) = &kept { streams.len() } else { index.len() };
-    if is_broad(at_most)
+    let kept = index.kept_streams(matchers);
+    let is_broad = |streams: usize, bytes: u64| streams >= index.len() / 3 && (streams >= BROAD_MIN || bytes > KEPT_MAX);
+    let is_known_narrow = matches!(&kept, Some(KeptStreams::All(streams)) if !is_broad(streams.len(), 0));
+    if skips_broad
+        && !is_known_narrow
         && let Ok(chosen) = choose_one(reader, table, index.clone(), Some(matchers), range).await?
-        && is_broad(chosen.selection.len())
+        && is_broad(chosen.selection.len(), chosen.selection.bytes())
     {
         return Ok((Answered::Broad { table }, IndexUse { streams: chosen.selection.len() as u64, ..used }));
     }
