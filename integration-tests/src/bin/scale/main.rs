@@ -24,7 +24,7 @@ struct Args {
     /// Decides the fleet's messages, fields and values.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Logs for each cluster of real processes. With fewer than the default, fixed costs may exceed the bounds.
+    /// Logs for each cluster of real processes; `sharing` takes twice as much. With fewer than the default, fixed costs may exceed the bounds.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=10_000))]
     megabytes: u64,
     /// Folder with the programs of those clusters. The default is this program's.
@@ -63,14 +63,19 @@ fn main() -> ExitCode {
 
 fn run(args: &Args, report: &mut Report) -> Result<()> {
     let corpus = LazyLock::new(|| ratios::Corpus::new(args.seed, args.megabytes));
-    let trial = || ratios::Trial { corpus: &corpus, programs: args.programs.as_deref() };
+    let programs = args.programs.as_deref();
+    let trial = || ratios::Trial { corpus: &corpus, programs };
     let parts = if args.parts.is_empty() { Part::value_variants() } else { &args.parts };
     for part in parts {
         check_interrupt()?;
         println!("== {part:?}");
         match part {
             Part::Unflushed => ratios::unflushed(trial(), report)?,
-            Part::Sharing => ratios::sharing(trial(), report)?,
+            Part::Sharing => {
+                // The sample that patterns are learned from is not scaled down, and should be the smaller part of their lines.
+                let corpus = &ratios::Corpus::new(args.seed, 2 * args.megabytes);
+                ratios::sharing(ratios::Trial { corpus, programs }, report)?;
+            }
             Part::Ingesters => ratios::ingesters(trial(), report)?,
             Part::Objects => ratios::objects(trial(), report)?,
             Part::Restart => ratios::restart(trial(), report)?,

@@ -30,7 +30,7 @@ const MERGED_BYTES: u64 = 4600;
 
 pub struct Cluster {
     world: SimWorld,
-    etcd: MemoryRecords,
+    pub etcd: MemoryRecords,
     pub bucket: Arc<Bucket>,
     disks: TempDir,
     limits: Arc<Limits>,

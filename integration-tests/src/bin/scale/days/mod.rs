@@ -78,6 +78,8 @@ async fn watch(cluster: &Cluster, clients: &Clients, clock: &dyn Clock, hours: u
     for hour in 1..=hours {
         clock.sleep((begun + HOUR * hour).saturating_sub(clock.monotonic())).await;
         check_interrupt()?;
+        // Its history would count for the processes that wrote it.
+        cluster.etcd.compact();
         let today = Day::of(clock.now());
         tables.entry(today).or_default();
         for (day, state) in tables.iter_mut().filter(|(day, state)| **day == today || state.waiting > 0) {

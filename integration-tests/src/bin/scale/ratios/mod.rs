@@ -1,4 +1,4 @@
-//! Ratios of clusters of real processes, with etcd and an S3 server. Each gets the same hour of logs. Where that must make many objects,
+//! Ratios of clusters of real processes, with etcd and an S3 server. Each gets an hour of logs. Where that must make many objects,
 //! their sizes are scaled down.
 
 mod corpus;
@@ -48,15 +48,23 @@ pub fn unflushed(trial: Trial<'_>, report: &mut Report) -> Result<()> {
 }
 
 pub fn sharing(trial: Trial<'_>, report: &mut Report) -> Result<()> {
-    let merged_by = |compactors| -> Result<_> {
-        let site = Site::start(trial, 3, GENERATION / SCALE)?;
+    let twin = Site::start(trial, 3, GENERATION / SCALE)?;
+    let site = Site::start(trial, 3, GENERATION / SCALE)?;
+    for site in [&twin, &site] {
         site.load()?;
-        let (_, seconds) = site.merge(compactors, MERGED / SCALE, Route::Direct)?;
-        count(&site, trial.corpus)?;
-        Ok((site, seconds))
-    };
-    let (_, alone) = merged_by(1)?;
-    let (site, busier) = merged_by(2)?;
+        site.seal()?;
+    }
+    // At the same time, since the work of a CPU second varies with the machine's load.
+    let (alone, two) = std::thread::scope(|scope| {
+        let alone = scope.spawn(|| twin.merge(1, MERGED / SCALE, Route::Direct));
+        let two = site.merge(2, MERGED / SCALE, Route::Direct);
+        (alone.join().expect("it does not panic"), two)
+    });
+    let [alone, busier] = [alone?, two?].map(|(_, seconds)| seconds);
+    count(&twin, trial.corpus)?;
+    count(&site, trial.corpus)?;
+    drop(twin);
+    println!("merging: {alone} CPU seconds alone, {busier} for the busier of two");
     report.check("CPU of the busier of two compactors ÷ one's", busier / alone, 0.6);
     let questions = trial.corpus.shared();
     site.with_queriers(3, Route::Direct, |queriers| {
@@ -94,7 +102,8 @@ pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
 
 pub fn objects(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     let of_one = large_objects(trial, report)?.memory;
-    let site = Site::start(trial, 12, 128 << 10)?;
+    // About 2,600 uploads for 100 MB.
+    let site = Site::start(trial, 12, 200 << 10)?;
     site.load()?;
     site.seal()?;
     let uploads = site.uploads();

@@ -32,12 +32,14 @@ impl Question {
     pub fn ask(&self, querier: &Server) -> Result<()> {
         let [start, end] = [self.start, self.start.plus(Duration::from_secs(3600))].map(|at| at.0.to_string());
         let (query, start, until) = (("query", self.query.as_str()), ("start", start.as_str()), ("end", end.as_str()));
+        // Only the asked querier could compress an answer.
+        let ask = |path: &str, params: &[(&str, &str)]| querier.ask_with(path, params, &[("accept-encoding", "identity")]);
         let answer = match self.kind {
-            Kind::Total => querier.ask("/loki/api/v1/query", &[query, ("time", &end)]),
-            Kind::Lines => querier.ask("/loki/api/v1/query_range", &[query, start, until]),
-            Kind::Facets => querier.ask("/skald/api/v1/facets", &[query, start, until]),
-            Kind::Patterns => querier.ask("/loki/api/v1/patterns", &[query, start, until, ("rest", "true")]),
-            Kind::Export => querier.ask("/loki/api/v1/export", &[query, start, until]),
+            Kind::Total => ask("/loki/api/v1/query", &[query, ("time", &end)]),
+            Kind::Lines => ask("/loki/api/v1/query_range", &[query, start, until]),
+            Kind::Facets => ask("/skald/api/v1/facets", &[query, start, until]),
+            Kind::Patterns => ask("/loki/api/v1/patterns", &[query, start, until, ("rest", "true")]),
+            Kind::Export => ask("/loki/api/v1/export", &[query, start, until]),
         };
         let last_line = answer.text().lines().next_back().unwrap_or_default();
         if answer.status == 200 && self.is_answered_by(&serde_json::from_str(last_line)?, answer.text().lines().count()) {

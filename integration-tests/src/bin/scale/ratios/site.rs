@@ -104,7 +104,7 @@ impl<'a> Site<'a> {
         measured
     }
 
-    /// What a compactor does with uploads while they wait for their copies.
+    /// Indexes and seals the uploads, as a compactor does while they wait for their copies.
     pub fn seal(&self) -> Result<()> {
         let settings: &Settings<'_> = &[("compactor.compaction_interval", &format!("{RUN:?}")), ("storage.upload_max_delay", &"7d")];
         let compactors = self.start_processes("skald-compactor", 1, Route::Direct, settings)?;
