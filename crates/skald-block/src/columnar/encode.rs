@@ -58,11 +58,16 @@ pub(super) fn encode<'a>(lines: &'a [u8], ends: &[u32], packer: &mut Packer, ver
     let room = Some(unpacked_max(lines.len())).filter(|room| out.raw_len <= *room)?;
     let kinds = line_kinds(&shapes, &rows, cut(lines, ends));
     let names: Vec<NameHash> = pages.iter().map(|(name, _)| name.name_hash()).collect();
+    let pair_keys = field_map::keys_in_strings(cut(lines, ends).zip(kinds.iter().copied()));
     let of_fields: Vec<&[&[u8]]> =
         columns.iter().zip(are_fields).filter_map(|(values, is_field)| is_field.then_some(&values[..])).collect();
     Some(Encoded {
         frame,
-        field_map: if version >= FormatVersion::V5 { field_map::encode(&shapes, &rows, &kinds, &names, room, packer) } else { None },
+        field_map: if version >= FormatVersion::V5 {
+            field_map::encode(&shapes, &rows, &kinds, &names, pair_keys.as_deref(), room, packer)
+        } else {
+            None
+        },
         pages,
         rows_with_fields: shapes.iter().filter_map(|shape| shape.syntax.map(|_| shape.rows as usize)).sum(),
         ranges: FieldRanges::of(&shapes, &columns),

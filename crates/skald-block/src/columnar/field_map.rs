@@ -4,7 +4,8 @@
 
 use super::field::PATH_BYTES_MAX;
 use super::ids::{self, StoredIds};
-use super::piece::{Body, Piece, PieceWriter};
+use super::line_kind::pair_keys;
+use super::piece::{Body, PieceWriter};
 use super::slots::Shape;
 use super::{ColumnarFrame, LineKind, NameHash, Syntax, WORDS_MAX, unpacked_max};
 use crate::extent::{Packer, Unpacker};
@@ -13,9 +14,12 @@ use crate::{BlockEntry, Extent, FormatError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use skald_model::Rows;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 /// A block with more objects and fields without a page does not list them.
 const LISTED_MAX: usize = 2048;
+/// Nor does it list more keys of pairs in the strings of JSON.
+const PAIR_KEYS_MAX: usize = 256;
 
 /// Twice the number of values that a row has in a page, plus 1 if one is quoted.
 pub(super) type Presence = u8;
@@ -46,15 +50,14 @@ impl FieldMapPage {
             let is_same = |want: Vec<u8>| (0..pages).all(|page| map.presence(page)[set] == want[1 + page]);
             kinds[set].syntax() == kind.syntax() && kinds[set].0 & kind.0 == kind.0 && set_of(shape, kind, pages).is_some_and(is_same)
         });
-        for hash in listed(&shapes, pages).unwrap_or_default() {
-            is_right &= map.may_list(hash, frame.unpacker)?;
-        }
+        let lines = map.rows.iter().enumerate().map(|(row, set)| (rows.line(row), kinds[usize::from(*set)]));
+        is_right &= keys_in_strings(lines).into_iter().flatten().all(|hash| map.pair_keys.may_have(hash));
+        is_right &= listed(&shapes, pages).into_iter().flatten().all(|hash| map.names.may_have(hash));
         is_right.then_some(()).ok_or_else(|| self.extent.malformed("it is not that of the lines"))
     }
 }
 
 pub(super) struct FieldMap<'a> {
-    extent: Extent,
     head: Cow<'a, [u8]>,
     /// Where the head has the sets' kinds, which the presences follow.
     start: usize,
@@ -62,7 +65,9 @@ pub(super) struct FieldMap<'a> {
     /// The set of each row.
     pub(super) rows: Vec<u16>,
     /// The hashes of objects, and of fields without a page.
-    listed: Option<Piece<'a>>,
+    pub(super) names: Hashes<'a>,
+    /// Those of the keys of pairs in the strings of JSON.
+    pub(super) pair_keys: Hashes<'a>,
 }
 
 impl<'a> FieldMap<'a> {
@@ -74,10 +79,14 @@ impl<'a> FieldMap<'a> {
         let start = head.len() - reader.rest().len();
         reader.take(sets * (1 + block.fields.len()))?;
         let rows = StoredIds::take(sets, &mut reader, &mut body)?.open(block.rows as usize, &extent, unpacker)?;
-        let listed = if reader.u8()? == 0 { None } else { Some(body.piece(&mut reader)?) };
+        let mut hashes = || match reader.u8()? {
+            0 => Ok::<_, FormatError>(Hashes(None)),
+            _ => Ok(Hashes(Some(body.piece(&mut reader)?.open(&extent, unpacker)?))),
+        };
+        let (names, pair_keys) = (hashes()?, hashes()?);
         reader.finish()?;
         body.reader.finish()?;
-        Ok(FieldMap { extent, head, start, sets, rows, listed })
+        Ok(FieldMap { head, start, sets, rows, names, pair_keys })
     }
 
     /// By set.
@@ -89,13 +98,25 @@ impl<'a> FieldMap<'a> {
     pub(super) fn presence(&self, page: usize) -> &[Presence] {
         &self.head[self.start + (1 + page) * self.sets..][..self.sets]
     }
+}
 
-    /// False if no object, and no field without a page, has this hash.
-    pub(super) fn may_list(&self, hash: NameHash, unpacker: &mut Unpacker) -> Result<bool, FormatError> {
-        let Some(listed) = self.listed else { return Ok(true) };
-        let listed = listed.open(&self.extent, unpacker)?;
-        Ok(listed.as_chunks().0.binary_search_by_key(&hash.0, |bytes| u16::from_le_bytes(*bytes)).is_ok())
+/// Ascending hashes of names. `None` if the writer had too many.
+pub(super) struct Hashes<'a>(Option<Cow<'a, [u8]>>);
+
+impl Hashes<'_> {
+    pub(super) fn may_have(&self, hash: NameHash) -> bool {
+        self.0.as_ref().is_none_or(|all| all.as_chunks().0.binary_search_by_key(&hash.0, |bytes| u16::from_le_bytes(*bytes)).is_ok())
     }
+}
+
+/// The sorted hashes of the keys that `logfmt` finds in those `lines` that are JSON. `None` if they are too many.
+pub(super) fn keys_in_strings<'l>(lines: impl Iterator<Item = (&'l [u8], LineKind)>) -> Option<Vec<NameHash>> {
+    let mut hashes = BTreeSet::new();
+    for (line, _) in lines.filter(|(_, kind)| kind.syntax() == Some(Syntax::Json) && kind.may_have_pairs()) {
+        hashes.extend(pair_keys(line).map(|key| NameHash::of(&[key])));
+        (hashes.len() <= PAIR_KEYS_MAX).then_some(())?;
+    }
+    Some(hashes.into_iter().collect())
 }
 
 /// The map of rows with these shapes and kinds. `names` are those of the pages. Also says whether it is
@@ -105,6 +126,7 @@ pub(super) fn encode(
     rows: &[u32],
     kinds: &[LineKind],
     names: &[NameHash],
+    pair_keys: Option<&[NameHash]>,
     room: usize,
     packer: &mut Packer,
 ) -> Option<(Vec<u8>, bool)> {
@@ -132,9 +154,11 @@ pub(super) fn encode(
     }
     ids::put(&mut out, &of_rows, sets.len());
     let listed = listed(shapes, pages);
-    out.head.push(u8::from(listed.is_some()));
-    if let Some(listed) = &listed {
-        out.put_packed(&Vec::from_iter(listed.iter().flat_map(|hash| hash.0.to_le_bytes())), 2 * listed.len());
+    for hashes in [listed.as_deref(), pair_keys] {
+        out.head.push(u8::from(hashes.is_some()));
+        if let Some(hashes) = hashes {
+            out.put_packed(&Vec::from_iter(hashes.iter().flat_map(|hash| hash.0.to_le_bytes())), 2 * hashes.len());
+        }
     }
     let map = out.take_page();
     let mut rivals = names.iter().flat_map(|name| [name.as_field(Syntax::Json), name.as_field(Syntax::Logfmt), name.as_object()]);

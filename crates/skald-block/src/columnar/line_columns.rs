@@ -94,6 +94,11 @@ impl<'a> LineColumns<'a> {
         Ok(of_rows(kinds.collect(), &frame.rows))
     }
 
+    /// False if `logfmt` finds no pair with the letters and digits of `name` in any line of JSON.
+    pub fn json_may_have_pair(&mut self, name: &[u8]) -> bool {
+        self.open_map().is_err() || self.map.as_ref().is_none_or(|map| map.pair_keys.may_have(NameHash::of(&[name])))
+    }
+
     /// The ids of a field's values in `rows`, which must ascend. Rows of another syntax have none.
     ///
     /// # Errors
@@ -113,7 +118,7 @@ impl<'a> LineColumns<'a> {
         let Some(map) = &self.map else { return Ok(None) };
         let hash = NameHash::of(&[query.name]);
         let unpacker = self.frame.unpacker()?;
-        if map.may_list(hash.as_field(query.syntax), unpacker)? || query.minds_objects && map.may_list(hash.as_object(), unpacker)? {
+        if map.names.may_have(hash.as_field(query.syntax)) || query.minds_objects && map.names.may_have(hash.as_object()) {
             return Ok(None);
         }
         let mut found: Option<Vec<u32>> = None;

@@ -67,9 +67,18 @@ impl LineKind {
 }
 
 fn has_pair(text: &[u8]) -> bool {
-    memchr::memchr_iter(b'=', text).any(|sign| match text[..sign].iter().rposition(|byte| matches!(byte, 0..=b' ' | b'"' | b'=')) {
-        Some(before) => text[before] <= b' ' && before + 1 < sign,
-        None => sign > 0,
+    pair_keys(text).next().is_some()
+}
+
+/// At least the keys of all pairs that `logfmt` finds in a text. One may also cling to a quoted value.
+pub(super) fn pair_keys(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut follows_quoted = false;
+    memchr::memchr_iter(b'=', text).filter_map(move |sign| {
+        let before = text[..sign].iter().rposition(|byte| matches!(byte, 0..=b' ' | b'"' | b'='));
+        let key = &text[before.map_or(0, |before| before + 1)..sign];
+        let is_key = !key.is_empty() && before.is_none_or(|before| text[before] <= b' ' || follows_quoted && text[before] == b'"');
+        follows_quoted |= is_key && text.get(sign + 1) == Some(&b'"');
+        is_key.then_some(key)
     })
 }
 

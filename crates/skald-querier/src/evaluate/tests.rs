@@ -54,6 +54,7 @@ const PROGRAM_LINES: &[&str] = &[
     r#"{"kind":"Event","a":[%,{"a":%}],"b":{"message":"\"x\" n=% not found"},"n":{"n":%}}"#,
     r#"{"a":"10.0.0.%","a-b":"/stock/%?x=1\u0026page=%","n":"%","b":"","app":"ok"}"#,
     r#"{"n":%,"app":%,"b":null,"a":"%ms","trace":"error"}"#,
+    r#"{"type":"text/plain; b=%x charset=","n=% ":%}"#,
     r#"{"a.b":%,"a_b":%,"n":null,"n":%,"__error__":"ok"}"#,
     r#"I1228 11:57:19.% % httplog.go:134] "HTTP" a="GET" b="/api/v%?x=1" a-b="%µs" n=%"#,
     r#"E1228 11:57:19.% % run.go:7] "n=% failed" a="\"%\"\n"b=% n/n=% n trace="#,

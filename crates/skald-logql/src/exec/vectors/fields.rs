@@ -76,7 +76,12 @@ impl Vectors<'_> {
         let ids = self.stored_field(&query, decoding, rows, values)?;
         let keeps_empty = matches!(decoding, Decoding::Logfmt { keeps_empty: true });
         let minds_bare_keys = keeps_empty || matches!(decoding, Decoding::LogfmtKey);
-        let may_have = |kind: LineKind| kind.may_have_pairs() || keeps_empty && kind.syntax() != Some(Syntax::Logfmt);
+        let is_in_json = self.columns.as_mut()?.json_may_have_pair(name.as_bytes());
+        let may_have = |kind: LineKind| match kind.syntax() {
+            Some(Syntax::Logfmt) => false,
+            Some(Syntax::Json) => keeps_empty || is_in_json && kind.may_have_pairs(),
+            None => keeps_empty || kind.may_have_pairs(),
+        };
         let has_text = self.kinds.iter().any(|kind| kind.syntax().is_none());
         let locate =
             |syntax: Option<Syntax>, shape: &[u8]| syntax.map_or_else(|| logfmt::locate(shape, name, minds_bare_keys), |_| Cut::Doubtful);

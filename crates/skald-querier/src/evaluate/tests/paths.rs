@@ -83,6 +83,7 @@ async fn only_doubtful_rows_are_put_together() {
     };
     let world = stored(|row| line(row).into(), FormatVersion::V5);
     check(&world, &count(BOTH), 3).await;
+    check(&world, &count(BOTH).replace("verb", "id"), 1).await;
     let operator = explained(&world, &count("| json | __error__=`` | verb=`get`")).await;
     assert_eq!((&operator["lines"], &operator["fields"]), (&json!("fields"), &json!(["verb"])));
     let last = operator["stages"].as_array().and_then(|stages| stages.last()).expect("it has stages");
