@@ -104,8 +104,8 @@ static LEAVES: LazyLock<Vec<Arc<RangeLeaf>>> = LazyLock::new(|| {
 fn count_on_vectors(object: &[u8], block: &BlockEntry) {
     let (labels, timestamps) = (&Labels::empty(), &vec![0; block.rows as usize]);
     let batch = Batch { labels, timestamps, lines: None, columns: &[], column_offset: 0, bounds: &Unbounded };
-    let (mut decoder, stored) = (Decoder::new(), |extent: &Extent| page(object, extent));
     for leaf in LEAVES.iter() {
+        let (mut decoder, stored) = (Decoder::new(), |extent: &Extent| page(object, extent));
         let columns = decoder.line_columns(block, &stored);
         let mut vectors = Vectors::of_block(leaf.pipeline(), batch, vec![(0, labels)], columns, (0..block.rows).collect(), None);
         vectors.run_rest();

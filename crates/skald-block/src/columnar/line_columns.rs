@@ -47,7 +47,7 @@ impl LazyFrame<'_> {
 impl<'a> LineColumns<'a> {
     pub(crate) fn new(block: &'a BlockEntry, stored: &'a dyn Fn(&Extent) -> &'a [u8], unpacker: &'a mut Unpacker) -> Option<Self> {
         let is_possible = block.is_columnar() && block.line_bytes as usize <= BLOCK_LINE_BYTES;
-        is_possible.then(|| LineColumns { block, stored, map: None, frame: LazyFrame::Closed(unpacker) })
+        is_possible.then_some(LineColumns { block, stored, map: None, frame: LazyFrame::Closed(unpacker) })
     }
 
     /// # Errors

@@ -102,8 +102,8 @@ pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
 
 pub fn objects(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     let of_one = large_objects(trial, report)?.memory;
-    // About 2,600 uploads for 100 MB.
-    let site = Site::start(trial, 12, 200 << 10)?;
+    // About 1,600 uploads for 100 MB.
+    let site = Site::start(trial, 12, 330 << 10)?;
     site.load()?;
     site.seal()?;
     let uploads = site.uploads();
