@@ -72,8 +72,8 @@ fn check(from: &str, to: &str, is_dev: bool) -> Result<(), String> {
             matches!(to, "skald-config" | "skald-http" | "skald-access")
                 || (from == "skald-rpc" && matches!(to, "skald-proto" | "skald-ring"))
         }
-        // Stages use Go regexes and LogQL's selectors and templates.
-        (Layer::Pure, Layer::Pure) => from == "skald-pipeline" && to == "skald-logql",
+        // Stages use Go regexes and LogQL's selectors and templates. LogQL is evaluated on the columns of blocks (ADR 0037).
+        (Layer::Pure, Layer::Pure) => matches!((from, to), ("skald-pipeline", "skald-logql") | ("skald-logql", "skald-block")),
         _ => upper > lower,
     };
     if allowed { Ok(()) } else { Err(format!("{from} ({upper:?}) depends on {to} ({lower:?})")) }
@@ -128,6 +128,7 @@ fn the_rules_refuse_what_they_should() {
     for (from, to, is_dev, want) in [
         ("skald-block", "skald-model", false, true),
         ("skald-model", "skald-block", false, false),
+        ("skald-block", "skald-logql", false, false),
         ("skald-querier", "skald-ingester", false, false),
         ("skald-querier", "skald-ingester", true, false),
         ("skald-store", "skald-wal", false, false),
