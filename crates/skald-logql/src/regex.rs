@@ -21,6 +21,8 @@ pub use translate::{WIDE_CLASSES_MAX, capture_groups, capture_names, translate, 
 use ::regex::bytes::{Captures, Match, Regex};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+use regex_automata::meta;
+use regex_automata::util::syntax;
 use regex_syntax::hir::literal::Extractor;
 use regex_syntax::hir::{Hir, HirKind, Look};
 use std::sync::LazyLock;
@@ -32,6 +34,8 @@ const COMPILED_SIZE_MAX: usize = 10 << 20;
 const KEPT_BYTES: u64 = 16 << 20;
 /// A program is cached if it fits one of these sizes, and is charged that size, because the engine does not report the real one.
 const KEPT_SIZES: [usize; 2] = [128 << 10, 2 << 20];
+/// An allowance for the structures of a program that its reported size leaves out.
+const UNREPORTED_BYTES: usize = 8 << 10;
 static PROGRAMS: LazyLock<Cache<Key, Program, Size>> = LazyLock::new(|| {
     // One shard: a program that is larger than its shard would not be kept.
     let options = OptionsBuilder::new().estimated_items_capacity(64).weight_capacity(KEPT_BYTES).shards(1).build();
@@ -106,7 +110,15 @@ fn compile_translated(whole: String) -> Option<Regex> {
     let cache_bytes = scope::cache_bytes(&whole);
     let program = program((whole, cache_bytes))?;
     scope::add_program(program.size_max);
+    QueryScope::measure(|| real_size(&program));
     Some(program.regex)
+}
+
+/// Only the engine beneath [`Regex`] reports a size, so the pattern is compiled again with that.
+fn real_size(Program { regex, size_max }: &Program) -> usize {
+    let syntax = syntax::Config::new().utf8(false).nest_limit(NEST_MAX);
+    let built = meta::Builder::new().syntax(syntax).configure(meta::Config::new().utf8_empty(false)).build(regex.as_str());
+    UNREPORTED_BYTES + regex.as_str().len() + built.map_or(*size_max, |engine| engine.memory_usage())
 }
 
 fn program(key: Key) -> Option<Program> {

@@ -33,6 +33,7 @@ use gotmpl::TemplateError;
 use gotmpl::parse::{ListNode, Node, Parser};
 use print::Printers;
 use std::collections::HashMap;
+use std::sync::Arc;
 use value::Value;
 
 /// Maximum output of one rendering or one function call.
@@ -63,6 +64,7 @@ pub enum Dialect {
 const ALERT_VARIABLES: &str =
     "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
+#[derive(Clone)]
 pub struct Template {
     /// The name used in errors.
     name: &'static str,
@@ -74,7 +76,7 @@ pub struct Template {
     regexes: HashMap<String, Regex>,
     /// Their total cost.
     regex_cost: usize,
-    printers: Printers,
+    printers: Arc<Printers>,
     dialect: Dialect,
 }
 
@@ -162,7 +164,7 @@ impl Template {
                 regex_cost += cost;
             }
         }
-        let printers = Printers::new(&names.printed);
+        let printers = Arc::new(Printers::new(&names.printed));
         Ok(Template { name, source: source.to_owned(), main, defines: bodies, names, regexes, regex_cost, printers, dialect })
     }
 

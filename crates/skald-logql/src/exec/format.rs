@@ -19,7 +19,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) bounds: &'a dyn Bounds,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct LineFormatter {
     template: Template,
     /// What templates see as the current time, in nanoseconds since 1970.
@@ -53,14 +53,14 @@ impl LineFormatter {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct LabelFormatter {
     items: Vec<Item>,
     /// As in [`LineFormatter`].
     now: i64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Item {
     Rename { dst: String, src: String },
     Render { dst: String, template: Box<Template> },

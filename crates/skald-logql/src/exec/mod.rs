@@ -13,6 +13,7 @@ mod pattern;
 mod pipeline;
 mod profile;
 mod row;
+mod sieve;
 mod vectors;
 
 pub use batch::{Batch, Lines, Selection, Stats};
@@ -42,8 +43,10 @@ pub use parsers::logfmt::logfmt_pairs;
 pub use pipeline::{Columns, Entry, LineNeed, Pipeline, PlannedStage, RequiredColumns, Scratch, StageRuns};
 pub use profile::{Profile, ProfileClock, StageProfile};
 pub use row::{Category, RowLabels};
+pub use sieve::Sieve;
 pub use vectors::{VectorPlan, Vectors};
 
+pub(crate) use filters::caseless::WIDE_CASES;
 pub(crate) use filters::implied_filter::ImpliedFilter;
 pub(crate) use filters::label_filter::{Condition, ConditionError, LabelItem, Test, is_plain_name};
 pub(crate) use filters::line_filter::LineMatcher;

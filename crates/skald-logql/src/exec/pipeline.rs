@@ -84,7 +84,7 @@ impl Columns {
 }
 
 /// One step that works on the labels of single entries.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Step {
     Filter(Condition),
     Json,
@@ -187,7 +187,7 @@ impl Step {
 }
 
 /// Parser hints derived from the rest of the query. They affect which labels and errors appear.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Hints {
     /// Labels to extract; `None` extracts all. Parsers stop when they have found them all.
     pub(crate) required: Option<Vec<String>>,
@@ -211,7 +211,7 @@ pub struct Pipeline {
     vector_plan: Arc<VectorPlan>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct PipelineParts {
     /// Run over many lines at once, before any per-entry step.
     pub(crate) line_filters: Vec<LineMatcher>,
@@ -296,6 +296,12 @@ impl Scratch {
         Scratch { profile, ..Scratch::default() }
     }
 
+    /// Call it before an entry's first step.
+    pub(crate) fn begin_steps(&mut self, line: &[u8]) {
+        self.line_changed = false;
+        self.row.make_room_for(line);
+    }
+
     /// The last processed entry's line: `original`, unless a step changed it.
     pub(crate) fn line<'a>(&'a self, original: &'a [u8]) -> &'a [u8] {
         if self.line_changed { &self.line } else { original }
@@ -329,6 +335,11 @@ impl Pipeline {
 
     pub(crate) fn with_goal(self, goal: Goal<'_>) -> Self {
         Pipeline { vector_plan: Arc::new(VectorPlan::new(&self.parts, goal)), ..self }
+    }
+
+    /// A copy whose regular expressions have search memory of their own.
+    pub(crate) fn unshared(&self) -> Self {
+        Pipeline { parts: Arc::new(PipelineParts::clone(&self.parts)), ..self.clone() }
     }
 
     /// The parts of each entry that must be read.
@@ -459,8 +470,7 @@ impl Pipeline {
 
     /// Runs the steps from `first` on over one entry; false drops it.
     pub(crate) fn run_steps(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
-        scratch.line_changed = false;
-        scratch.row.make_room_for(entry.line);
+        scratch.begin_steps(entry.line);
         if scratch.profile.is_some() {
             return self.run_steps_profiled(first, entry, scratch);
         }
@@ -484,6 +494,12 @@ impl Pipeline {
     /// Runs one step; false drops the entry.
     #[inline(always)]
     pub(crate) fn run_step(&self, step: &Step, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
+        Self::run_hinted(step, &self.parts.hints, entry, scratch)
+    }
+
+    /// Like [`Pipeline::run_step`], with any hints.
+    #[inline(always)]
+    pub(crate) fn run_hinted(step: &Step, hints: &Hints, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         let Scratch { row, parsers, line: changed, line_changed, .. } = scratch;
         let line = if *line_changed { changed.as_slice() } else { entry.line };
         match step {
@@ -493,7 +509,7 @@ impl Pipeline {
                 }
             }
             Step::Json => {
-                let mut out = Extractor::new(row, &self.parts.hints, &mut parsers.put);
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
                 let result = json::extract(line, &mut parsers.json, &mut out);
                 if out.dropped {
                     return false;
@@ -503,7 +519,7 @@ impl Pipeline {
                 }
             }
             Step::Logfmt(options) => {
-                let mut out = Extractor::new(row, &self.parts.hints, &mut parsers.put);
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
                 let result = logfmt::extract(line, *options, &mut parsers.logfmt, &mut out);
                 if out.dropped {
                     return false;
@@ -513,21 +529,21 @@ impl Pipeline {
                 }
             }
             Step::Regexp(parser) => {
-                let mut out = Extractor::new(row, &self.parts.hints, &mut parsers.put);
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
                 parser.extract(line, &mut out);
                 if out.dropped {
                     return false;
                 }
             }
             Step::Pattern(parser) => {
-                let mut out = Extractor::new(row, &self.parts.hints, &mut parsers.put);
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
                 parser.extract(line, &mut out);
                 if out.dropped {
                     return false;
                 }
             }
             Step::Unpack => {
-                let mut out = Extractor::new(row, &self.parts.hints, &mut parsers.put);
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
                 let result = unpack::extract(line, &mut parsers.json, &mut parsers.line, &mut out);
                 if out.dropped {
                     return false;

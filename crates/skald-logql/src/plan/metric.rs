@@ -20,7 +20,7 @@ use std::sync::Arc;
 const INNER_SERIES_MAX: usize = 5_000_000;
 
 /// A planned metric query.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct MetricPlan {
     pub(super) root: Node,
     pub(super) leaves: Vec<Arc<RangeLeaf>>,
@@ -36,7 +36,7 @@ pub struct MetricPlan {
 }
 
 /// A step of evaluation above the leaves.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) enum Node {
     Leaf(usize),
     Number(f64),
@@ -96,6 +96,16 @@ impl MetricPlan {
             series_max: params.max_series,
             regex_bytes: regexes.program_bytes(),
         })
+    }
+
+    /// A copy of an instant query for another time, with search memory of its own.
+    pub(super) fn copy_at(&self, at: Timestamp) -> Self {
+        let steps = Steps::instant(at);
+        let copy = |leaf: &Arc<RangeLeaf>| {
+            let windows = Windows { steps, ..leaf.windows };
+            Arc::new(RangeLeaf { windows, pipeline: leaf.pipeline.unshared(), ..RangeLeaf::clone(leaf) })
+        };
+        MetricPlan { leaves: self.leaves.iter().map(copy).collect(), steps, ..self.clone() }
     }
 
     /// The range aggregations to evaluate. Empty if the query has only constants.

@@ -8,6 +8,7 @@ mod hints;
 mod log;
 mod metric;
 mod prefilter;
+mod prepared;
 mod quick;
 mod rewrite;
 mod stages;
@@ -27,6 +28,7 @@ pub use error::PlanError;
 pub use log::LogPlan;
 pub use metric::MetricPlan;
 pub use prefilter::Prefilter;
+pub use prepared::PreparedPlan;
 pub use quick::is_quick;
 pub use rewrite::{Rewrite, Rewrites};
 

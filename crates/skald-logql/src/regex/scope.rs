@@ -15,6 +15,8 @@ const CACHE_PER_PATTERN_BYTE: usize = 128;
 struct Compiled {
     count: usize,
     program_bytes: usize,
+    /// Set if the real size of programs is wanted.
+    measured_bytes: Option<usize>,
 }
 
 thread_local! {
@@ -32,6 +34,24 @@ impl QueryScope {
         let outer = COMPILED.get();
         COMPILED.set(Some(outer.unwrap_or_default()));
         QueryScope { is_outermost: outer.is_none(), _stays_on_thread: PhantomData }
+    }
+
+    /// Also finds the real size of programs, which doubles the time to compile them.
+    pub(crate) fn measuring() -> Self {
+        let scope = Self::enter();
+        COMPILED.set(COMPILED.get().map(|compiled| Compiled { measured_bytes: Some(0), ..compiled }));
+        scope
+    }
+
+    pub(crate) fn measured_bytes(&self) -> usize {
+        COMPILED.get().and_then(|compiled| compiled.measured_bytes).unwrap_or(0)
+    }
+
+    /// Counts an automaton, if the query of this thread is measured.
+    pub(crate) fn measure(bytes: impl FnOnce() -> usize) {
+        if let Some(compiled) = COMPILED.get() {
+            COMPILED.set(Some(Compiled { measured_bytes: compiled.measured_bytes.map(|before| before + bytes()), ..compiled }));
+        }
     }
 
     /// An upper bound for the size of the query's programs so far.
@@ -59,8 +79,8 @@ pub(super) fn cache_bytes(pattern: &str) -> usize {
 }
 
 pub(super) fn add_program(bytes: usize) {
-    if let Some(Compiled { count, program_bytes }) = COMPILED.get() {
-        COMPILED.set(Some(Compiled { count: count + 1, program_bytes: program_bytes + bytes }));
+    if let Some(Compiled { count, program_bytes, measured_bytes }) = COMPILED.get() {
+        COMPILED.set(Some(Compiled { count: count + 1, program_bytes: program_bytes + bytes, measured_bytes }));
     }
 }
 

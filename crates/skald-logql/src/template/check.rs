@@ -6,7 +6,7 @@ use gotmpl::parse::{CommandNode, Expr, ListNode, Node, PipeNode};
 use std::collections::HashSet;
 
 /// What a template uses.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Names {
     dialect: Dialect,
     pub(super) fields: Vec<String>,

@@ -1,7 +1,7 @@
 use crate::exec::{Batch, LineMatcher};
 
 /// A line filter implied by a label filter on parsed labels.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct ImpliedFilter {
     /// Labels that the filter looks at.
     pub(crate) names: Vec<String>,

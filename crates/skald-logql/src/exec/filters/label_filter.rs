@@ -1,6 +1,7 @@
+use super::caseless::CaselessText;
 use super::ip::IpPattern;
 use super::line_filter::folded_pattern;
-use super::probe::Probe;
+use super::probe::{self, Probe};
 use crate::ast::{CompareOp, LabelFilter, MatchOp, Matcher};
 use crate::exec::batch::text;
 use crate::exec::pattern;
@@ -13,8 +14,11 @@ use regex::bytes::Regex;
 /// The error set when a typed filter cannot convert a value.
 pub(crate) const FILTER_ERROR: &str = "LabelFilterErr";
 
+/// More texts that ignore case are faster as one regular expression.
+const CASELESS_TEXTS_MAX: usize = 2;
+
 /// A compiled condition on labels.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Condition {
     And(Box<Condition>, Box<Condition>),
     Or(Box<Condition>, Box<Condition>),
@@ -22,16 +26,16 @@ pub(crate) enum Condition {
 }
 
 /// A compiled condition on one value.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Test {
-    Text { negated: bool, text: TextTest },
+    Text { negated: bool, text: TextTest, literals: Probe },
     Number { op: CompareOp, value: f64, exact: Option<LongNumber> },
     Duration { op: CompareOp, nanos: i64 },
     Bytes { op: CompareOp, bytes: u64 },
     Ip { negated: bool, pattern: IpPattern },
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum TextTest {
     Anything,
     Equal(String),
@@ -39,11 +43,12 @@ pub(crate) enum TextTest {
     Regex(Regex),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum PieceTest {
     NonEmpty,
     Equal(String),
     Holds(Box<memmem::Finder<'static>>),
+    Caseless(CaselessText),
     Folded(Regex),
 }
 
@@ -172,11 +177,11 @@ impl Condition {
 impl Test {
     fn text(matcher: &Matcher) -> Result<Self, String> {
         let negated = matches!(matcher.op, MatchOp::NotEqual | MatchOp::NotRegex);
-        let text = match matcher.op {
-            MatchOp::Equal | MatchOp::NotEqual => TextTest::Equal(matcher.value.clone()),
+        let (text, literals) = match matcher.op {
+            MatchOp::Equal | MatchOp::NotEqual => (TextTest::Equal(matcher.value.clone()), contains(&matcher.value, false)),
             MatchOp::Regex | MatchOp::NotRegex => TextTest::regex(&matcher.value)?,
         };
-        Ok(Test::Text { negated, text })
+        Ok(Test::Text { negated, text, literals })
     }
 
     fn eval(&self, row: &RowLabels, name: &str) -> Verdict {
@@ -194,7 +199,7 @@ impl Test {
     /// Tests a value. For string tests, a missing label counts as empty.
     pub(crate) fn check(&self, value: &[u8]) -> Verdict {
         let passed = match self {
-            Test::Text { negated, text } => Ok(text.matches(value) != *negated),
+            Test::Text { negated, text, .. } => Ok(text.matches(value) != *negated),
             Test::Number { op, value: right, exact } => {
                 let left = units::short_float(value).map_or_else(|| units::parse_float(&text(value)), Ok);
                 // Rounding keeps the order, so only numbers that are equal as floats need their digits.
@@ -222,19 +227,28 @@ impl Test {
 
     /// The matching values, if they can be enumerated and none is empty.
     pub(crate) fn only_values(&self) -> Option<Vec<String>> {
-        let Test::Text { negated: false, text } = self else { return None };
+        let Test::Text { negated: false, text, .. } = self else { return None };
         text.each_piece(|piece| if let PieceTest::Equal(value) = piece { Some(value.clone()) } else { None })
     }
 
     /// Every match contains one of these non-empty strings. `None` if there is no such list.
     pub(crate) fn needed_texts(&self) -> Option<Vec<String>> {
-        let Test::Text { negated: false, text } = self else { return None };
+        let Test::Text { negated: false, text, .. } = self else { return None };
         text.each_piece(|piece| match piece {
             PieceTest::Equal(value) => Some(value.clone()),
             PieceTest::Holds(finder) => String::from_utf8(finder.needle().to_vec()).ok(),
-            PieceTest::NonEmpty | PieceTest::Folded(_) => None,
+            PieceTest::NonEmpty | PieceTest::Caseless(_) | PieceTest::Folded(_) => None,
         })
     }
+
+    /// What every value that passes contains.
+    pub(crate) fn literals(&self) -> &Probe {
+        if let Test::Text { negated: false, literals, .. } = self { literals } else { const { &Probe::ANYTHING } }
+    }
+}
+
+fn contains(text: &str, ignore_case: bool) -> Probe {
+    if text.is_empty() { Probe::ANYTHING } else { Probe::Contains { literal: text.as_bytes().to_vec(), ignore_case } }
 }
 
 /// Whether this is an ordinary label name: not an error label, and without the `_extracted` suffix.
@@ -254,14 +268,21 @@ pub(crate) fn compare<T: PartialOrd>(op: CompareOp, left: T, right: T) -> bool {
 }
 
 impl TextTest {
-    fn regex(pattern: &str) -> Result<Self, String> {
-        let regex = pattern::compile_anchored(pattern)?;
-        let pieces = match simplify(pattern) {
-            None => return Ok(TextTest::Regex(regex)),
-            Some(Simple::Anything) => return Ok(TextTest::Anything),
-            Some(Simple::Any(pieces)) => pieces,
+    /// The test, and what its matches contain.
+    fn regex(pattern: &str) -> Result<(Self, Probe), String> {
+        let of_piece = |piece: &Piece| match piece {
+            Piece::NonEmpty => Probe::ANYTHING,
+            Piece::Literal { text, fold, .. } => contains(text, *fold),
         };
-        PieceTest::of_all(pieces).map(TextTest::Any)
+        Ok(match (simplify(pattern), CaselessText::of_pattern(pattern)) {
+            (Some(Simple::Anything), _) => (TextTest::Anything, Probe::ANYTHING),
+            (Some(Simple::Any(pieces)), _) => {
+                let literals = Probe::any(pieces.iter().map(of_piece));
+                (TextTest::Any(PieceTest::of_all(pieces)?), literals)
+            }
+            (None, Some(text)) => (TextTest::Any(vec![PieceTest::Caseless(text)]), probe::required(pattern)),
+            (None, None) => (TextTest::Regex(pattern::compile_anchored(pattern)?), probe::required(pattern)),
+        })
     }
 
     /// Maps each alternative to a string with `text`. `None` if any of them yields `None` or an empty string.
@@ -292,12 +313,16 @@ impl PieceTest {
         let mut tests = Vec::new();
         let mut whole = Vec::new();
         let mut anywhere = Vec::new();
+        let are_few = pieces.len() <= CASELESS_TEXTS_MAX;
         for piece in pieces {
             match piece {
                 Piece::NonEmpty => tests.push(PieceTest::NonEmpty),
                 Piece::Literal { text, fold: false, exact: true } => tests.push(PieceTest::Equal(text)),
                 Piece::Literal { text, fold: false, exact: false } => {
                     tests.push(PieceTest::Holds(Box::new(memmem::Finder::new(&text).into_owned())));
+                }
+                Piece::Literal { text, fold: true, exact } if are_few && text.is_ascii() => {
+                    tests.push(PieceTest::Caseless(CaselessText::new(&text, exact)));
                 }
                 Piece::Literal { text, fold: true, exact: true } => whole.push(folded_pattern(&text)),
                 Piece::Literal { text, fold: true, exact: false } => anywhere.push(folded_pattern(&text)),
@@ -317,19 +342,20 @@ impl PieceTest {
             PieceTest::NonEmpty => !value.is_empty(),
             PieceTest::Equal(text) => text.as_bytes() == value,
             PieceTest::Holds(finder) => finder.find(value).is_some(),
+            PieceTest::Caseless(text) => text.matches(value),
             PieceTest::Folded(regex) => regex.is_match(value),
         }
     }
 }
 
 /// One item of `drop` and `keep`: a name, and what its value must be.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct LabelItem {
     pub(crate) name: String,
     matcher: Option<(bool, MatcherTest)>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum MatcherTest {
     Equal(String),
     Regex(Regex),

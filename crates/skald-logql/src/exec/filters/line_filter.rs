@@ -4,7 +4,7 @@ use super::probe::{self, Probe};
 use crate::ast::{LineFilter, LineOp, LineOperand};
 use crate::exec::batch::{Lines, Selection};
 use crate::exec::pattern;
-use crate::regex::{Piece, Simple, simplify};
+use crate::regex::{Piece, QueryScope, Simple, simplify};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use memchr::memmem;
 use regex::bytes::Regex;
@@ -21,7 +21,7 @@ const DFA_STEPS_MAX: usize = 1 << 20;
 ///
 /// It searches many concatenated lines at once and maps hits to rows. A line is tested individually only if a hit makes it a candidate for
 /// a regular expression, or if there is no required literal.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct LineMatcher {
     negated: bool,
     /// Any of them may match. Empty matches every line.
@@ -32,7 +32,7 @@ pub(crate) struct LineMatcher {
     is_literal: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum LineTest {
     Literals(Searcher),
     /// Tests individual lines: those found by the prefilter, or all if there is none.
@@ -43,7 +43,7 @@ enum LineTest {
 }
 
 /// A test of one line.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum EachTest {
     NonEmpty,
     Regex(Regex),
@@ -63,7 +63,7 @@ impl EachTest {
 }
 
 /// Finds literals in concatenated lines.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Searcher {
     One(Box<memmem::Finder<'static>>),
     Many(AhoCorasick),
@@ -176,7 +176,6 @@ impl OperandGroups {
     }
 
     fn add_regex(&mut self, pattern: &str) -> Result<(), String> {
-        let regex = pattern::compile(pattern)?;
         match simplify(pattern) {
             Some(Simple::Anything) => {}
             Some(Simple::Any(pieces)) => pieces.into_iter().for_each(|piece| match piece {
@@ -187,6 +186,7 @@ impl OperandGroups {
                 Piece::Literal { text, fold, .. } => self.add_literal(text, fold),
             }),
             None => {
+                let regex = pattern::compile(pattern)?;
                 let probe = probe::required(pattern);
                 self.probes.push(probe.clone());
                 self.regexes.push((regex, probe));
@@ -296,7 +296,9 @@ impl Searcher {
             return Searcher::One(Box::new(memmem::Finder::new(literal).into_owned()));
         }
         let built = AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).kind(Some(automaton_kind(&literals))).build(&literals);
-        Searcher::Many(built.expect("the literals of a query of bounded length fit an automaton"))
+        let automaton = built.expect("the literals of a query of bounded length fit an automaton");
+        QueryScope::measure(|| automaton.memory_usage());
+        Searcher::Many(automaton)
     }
 
     fn find(&self, bytes: &[u8], at: usize) -> Option<Range<usize>> {

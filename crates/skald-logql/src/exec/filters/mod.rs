@@ -1,5 +1,6 @@
 //! Filters on streams, lines and labels.
 
+pub(super) mod caseless;
 pub(super) mod entry_selector;
 pub(super) mod implied_filter;
 pub(super) mod ip;

@@ -2,7 +2,7 @@ use crate::pattern::{PatternElement, parts};
 use memchr::memmem;
 
 /// The pattern of `|>`: literals separated by wildcards.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct LinePattern {
     literals: Vec<memmem::Finder<'static>>,
     /// Whether the pattern starts with a wildcard.

@@ -2,7 +2,7 @@ use crate::exec::{Condition, Step, is_plain_name};
 use skald_model::Labels;
 
 /// A label filter evaluated on stream labels alone.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct StreamTest {
     /// The filter's index among the steps.
     pub(crate) step: usize,

@@ -25,7 +25,7 @@ use std::sync::Arc;
 const BUFFER_BYTES_FREE: usize = 4 << 10;
 
 /// One range aggregation of a metric query: what to read, and how its rows become series.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct RangeLeaf {
     pub(crate) selector: Selector,
     pub(crate) pipeline: Pipeline,

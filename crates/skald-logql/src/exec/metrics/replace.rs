@@ -4,7 +4,7 @@ use crate::exec::{Account, EvalError};
 use crate::regex::{Flags, compile, expansion_bytes_max};
 use regex::bytes::Regex;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Replacer {
     regex: Regex,
     src: String,

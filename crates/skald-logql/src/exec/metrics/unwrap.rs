@@ -9,7 +9,7 @@ use crate::units;
 pub(crate) const EXTRACTION_ERROR: &str = "SampleExtractionErr";
 
 /// Takes the value of an entry from a label, after all stages.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Unwrapper {
     label: String,
     conversion: Option<Conversion>,

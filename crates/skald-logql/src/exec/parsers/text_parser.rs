@@ -7,7 +7,7 @@ use crate::regex::{Flags, RegexError, capture_groups, compile};
 use memchr::memmem::Finder;
 use regex::bytes::Regex;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct RegexpParser {
     regex: Regex,
     /// The number and label of each named group.
@@ -38,7 +38,7 @@ impl RegexpParser {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct PatternParser {
     /// The required line prefix.
     start: Vec<u8>,

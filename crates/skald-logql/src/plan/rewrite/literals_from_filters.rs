@@ -8,12 +8,14 @@
 //!   with a short escape (such as `\/`, `\"`, `\n`), at spaces, which may replace invalid bytes, and at non-ASCII characters. Each
 //!   character of a piece appears either literally or as `\u00XX`, so the line contains either the piece, or a prefix of it followed by the
 //!   escape of the next character.
+//! - A filter that ignores case gives a line filter that does. The Kelvin sign and the long s are cases of `k` and `s`, so their escapes are
+//!   searched too.
 //! - Metadata and stream labels take precedence over parsed labels. Rows with a stream label or metadata column of that name are not
 //!   searched, and their blocks are not skipped.
 //! - A dropped entry reports no error, so it is safe to drop it before a parser could set one.
 
 use crate::ast::{LineFilter, LineOp, LineOperand};
-use crate::exec::{Condition, FieldParser, ImpliedFilter, LineMatcher, PathPart, Probe, Step, is_plain_name};
+use crate::exec::{Condition, FieldParser, ImpliedFilter, LineMatcher, PathPart, Probe, Step, WIDE_CASES, is_plain_name};
 use std::collections::HashSet;
 
 /// The prefix of every `\u` escape of an ASCII character.
@@ -133,33 +135,44 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
 
 /// The condition's implied line filter, if it requires a literal of useful length.
 fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
-    let mut texts = alternatives(condition, source)?;
+    let (mut texts, caseless): (Vec<String>, Vec<bool>) = alternatives(condition, source)?.into_iter().unzip();
+    let ignores_case = caseless.contains(&true);
     if source.escapes {
+        for (wide, letter) in WIDE_CASES {
+            if ignores_case && texts.iter().flat_map(|text| text.bytes()).any(|byte| byte.eq_ignore_ascii_case(&letter)) {
+                texts.push(format!("\\u{:04x}", u32::from(wide)));
+            }
+        }
         texts.push(ASCII_ESCAPE.to_owned());
     }
     texts.sort();
     texts.dedup();
     let mut names = Vec::new();
     condition.each_name(&mut |name| names.push(name.to_owned()));
-    let filter = LineFilter { op: LineOp::Contains, operands: texts.into_iter().map(LineOperand::Text).collect() };
+    let filter = if ignores_case {
+        let patterns = texts.iter().map(|text| format!("(?i){}", regex::escape(text)));
+        LineFilter { op: LineOp::Regex, operands: patterns.map(LineOperand::Text).collect() }
+    } else {
+        LineFilter { op: LineOp::Contains, operands: texts.into_iter().map(LineOperand::Text).collect() }
+    };
     LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { names, matcher, text: filter.to_string() })
 }
 
-/// Every matching line contains one of these strings, unless it uses escapes.
-fn alternatives(condition: &Condition, source: Source) -> Option<Vec<String>> {
+/// Every matching line contains one of these strings, unless it uses escapes. Each says whether it may be in another case.
+fn alternatives(condition: &Condition, source: Source) -> Option<Vec<(String, bool)>> {
     match condition {
         Condition::And(a, b) => {
-            let shortest = |texts: &Vec<String>| texts.iter().map(String::len).min();
+            let shortest = |texts: &Vec<(String, bool)>| texts.iter().map(|(text, _)| text.len()).min();
             [alternatives(a, source), alternatives(b, source)].into_iter().flatten().max_by_key(shortest)
         }
         Condition::Or(a, b) => Some([alternatives(a, source)?, alternatives(b, source)?].concat()),
         Condition::One { name, test } => {
-            let texts = test.needed_texts().filter(|_| is_plain_name(name))?;
-            let longest = |text: &String| {
-                let piece = pieces(text, source).max_by_key(|piece| piece.len())?;
-                (piece.len() >= PIECE_LEN_MIN).then(|| piece.to_owned())
+            let literals = Some(test.literals().best_literals()).filter(|literals| !literals.is_empty() && is_plain_name(name))?;
+            let longest = |(literal, ignore_case)| {
+                let piece = pieces(std::str::from_utf8(literal).ok()?, source).max_by_key(|piece| piece.len())?;
+                (piece.len() >= PIECE_LEN_MIN).then(|| (piece.to_owned(), ignore_case))
             };
-            texts.iter().map(longest).collect()
+            literals.into_iter().map(longest).collect()
         }
     }
 }
@@ -215,11 +228,27 @@ mod tests {
     }
 
     #[test]
+    fn a_caseless_value_is_looked_for_in_every_case_and_escape() {
+        check(r"| json | a=~`(?i).*\\cmd\.exe$`", r#"|~ "(?i)\\\\u00" or "(?i)cmd\\.exe""#, "()");
+        let values = ["TASK", "taſk", "tas\u{212a}", r"ta\u017Fk", r"tas\u212a", r"\u0054ask", "tusk"];
+        let lines = values.map(|value| format!(r#"{{"a":"{value}"}} a="{value}""#));
+        for pattern in ["(?i)task", "(?i)^task$", "(?i).*task.*", r"(?i)task\d*", "(?i)task|job|run"] {
+            for parser in ["json", "logfmt"] {
+                assert_eq!(
+                    lines_of(&format!("| {parser} | a=~`{pattern}`"), &lines.each_ref().map(String::as_str)),
+                    lines[..6],
+                    "{pattern}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn nothing_is_looked_for_where_a_value_could_come_from_elsewhere() {
         for stages in [
             r#"| json | a="""#,
             r#"| json | a!="xx""#,
-            r#"| json | a=~"(?i)xx""#,
+            r#"| json | a!~"(?i)xx""#,
             r#"| json | a="xx" or b>5"#,
             r#"| json | a_extracted="xx""#,
             r#"| json | __error__="JSONParserErr""#,

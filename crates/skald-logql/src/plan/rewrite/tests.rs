@@ -84,6 +84,10 @@ const VALUES: &[(&str, &str)] = &[
     ("p2", "p2"),
     ("info", "info"),
     ("error", "err\\u006fr"),
+    ("X1", "X1"),
+    ("ſk", "ſk"),
+    ("S\u{212a}", r"S\u212A"),
+    ("É", "É"),
     ("5", "5"),
     ("", ""),
 ];
@@ -162,6 +166,10 @@ fn label_filter() -> impl Strategy<Value = String> {
         "=~\".+\"",
         "!~\"p.\"",
         "=\"error\"",
+        "=~\"(?i)^sk$\"",
+        "=~\"(?i).*Y/2$\"",
+        "=~\"(?i)é|SK\"",
+        "=ip(\"10.0.0.1\")",
         ">4",
         "<=5",
         "=\"x1\\ny\"",
@@ -267,6 +275,50 @@ proptest! {
             *rows = rows.gather(&passed);
         }
         prop_assert_eq!(answer(&filtered, Rewrites::ALL).ok(), answer(&case, Rewrites::ALL).ok(), "{:?}", texts);
+    }
+}
+
+/// Counts whose stages are equal but for their filters. There are few, or enough to be searched together.
+fn similar_counts() -> impl Strategy<Value = Vec<String>> {
+    let filter =
+        || prop::option::weighted(0.3, label_filter()).prop_map(|filter| filter.map(|text| format!("| {text}")).unwrap_or_default());
+    let line_filter = words(&["", "", "|= `x1`", "!= `p1`", "|~ `(?i)sk|é`", "|~ `(?i)X\\d`"]);
+    let own = (line_filter, filter(), filter(), label_filter(), words(&["sum", "sum by (a_b)", "sum by (b, __error__)", "max"]));
+    let parser = words(&["| json", "| json", "| logfmt", "| unpack", "| json | line_format `a={{.b}} n={{.a}}` | logfmt", ""]);
+    let owns = prop_oneof![4 => 2usize..6, 1 => Just(40)].prop_flat_map({
+        let own = own.boxed();
+        move |count| prop::collection::vec(own.clone(), count)
+    });
+    (parser, prop_oneof![Just(String::new()), stages()], owns).prop_map(|(parser, stages, owns)| {
+        let count = |(lines, first, second, last, sum)| {
+            format!("{sum}(count_over_time({{app=~`.+`}} {lines} {first} {parser} {second} {stages} | {last} [1m]))")
+        };
+        owns.into_iter().map(count).collect()
+    })
+}
+
+proptest! {
+    #![proptest_config(skald_testkit::property(200))]
+
+    #[test]
+    fn answers_are_the_same_without_the_rows_that_a_sieve_drops(
+        queries in similar_counts(),
+        streams in prop::collection::vec((labels(), rows()), 8),
+    ) {
+        let metric = |query: &String| if let Ok(Plan::Metric(plan)) = plan_of(query, Rewrites::ALL) { plan } else { panic!("{query}") };
+        let plans: Vec<MetricPlan> = queries.iter().map(metric).collect();
+        for sieve in Sieve::of(&plans.iter().map(|plan| plan.leaves()[0].pipeline()).collect::<Vec<_>>()) {
+            for batch in streams.iter().map(|(labels, rows)| Batch::new(labels, rows)) {
+                for (number, left) in sieve.numbers().iter().zip(sieve.select(&batch, &Selection::All).expect("unbounded")) {
+                    let answer = |selection| {
+                        let mut state = LeafState::new(plans[*number].leaves()[0].clone());
+                        state.add_batch(&batch, selection)?;
+                        plans[*number].finish(vec![state]).map(points)
+                    };
+                    prop_assert_eq!(answer(&left), answer(&Selection::All), "{}", queries[*number]);
+                }
+            }
+        }
     }
 }
 
