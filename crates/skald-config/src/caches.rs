@@ -14,6 +14,8 @@ pub struct CacheBytes {
     pub overlaps: u64,
     /// Results of metric queries, by object.
     pub results: u64,
+    /// Compiled queries of rules.
+    pub rules: u64,
     /// In a cluster, the chunks that a querier has fetched from ingesters.
     pub unflushed_chunks: u64,
 }
@@ -29,6 +31,7 @@ impl Config {
             filter_pages: filters - overlaps,
             overlaps,
             results: self.querier.result_cache_size.0,
+            rules: (self.querier.memory_budget.0 / 4).min(512 << 20),
             // A querier has no memtables, so it can use their budget.
             unflushed_chunks: self.ingester.memory_budget.0,
         }

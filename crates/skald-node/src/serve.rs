@@ -35,6 +35,7 @@ pub async fn serve(runtime: Runtime) -> Result<ListenAddresses, Failure> {
     let (ingester, found) = site.ingester(&objects, move |why| process.stop(why), on_full_disk)?;
     let distributor = site.distributor(Arc::new(ingester.clone()), runtime.push_pool()?);
     let querier = site.querier(&objects, Arc::new(ingester.clone()));
+    querier.keep_thread_from_rules();
     let ruler = site.ruler(&objects, querier.clone(), Arc::new(skald_ruler::OwnsAllGroups))?;
     let uploader = site.uploader(&objects, &ingester);
     let ring = Arc::new(RwLock::new(Arc::new(ring::one_member(disk, &runtime))));

@@ -9,6 +9,10 @@ use prometheus_client::registry::Registry;
 pub struct Metrics {
     pub(crate) queue_len: Lengths,
     pub(crate) share_queue_len: Lengths,
+    pub(crate) rule_queue_len: Lengths,
+    pub(crate) rules_compiled: Counter,
+    pub(crate) rule_cache_bytes: Gauge,
+    pub(crate) rule_lines: Counter,
     pub(crate) queue_seconds: Histogram,
     pub(crate) queries: Family<EndedQuery, Counter>,
     pub(crate) seconds: Family<OfKind, Histogram, fn() -> Histogram>,
@@ -59,6 +63,10 @@ impl Metrics {
         let metrics = Metrics {
             queue_len: Lengths::default(),
             share_queue_len: Lengths::default(),
+            rule_queue_len: Lengths::default(),
+            rules_compiled: Counter::default(),
+            rule_cache_bytes: Gauge::default(),
+            rule_lines: Counter::default(),
             queue_seconds: seconds(),
             queries: Family::default(),
             seconds: Family::new_with_constructor(seconds),
@@ -83,6 +91,14 @@ impl Metrics {
         let registry = registry.sub_registry_with_prefix("querier");
         registry.register("queue_length", "Queries that wait for their turn, of tenants with any", metrics.queue_len.clone());
         registry.register("share_queue_length", "Shares of other queriers that wait for their turn", metrics.share_queue_len.clone());
+        registry.register("rule_queue_length", "Queries of rules that wait for their turn", metrics.rule_queue_len.clone());
+        registry.register("rules_compiled", "Queries of rules that were not in the cache", metrics.rules_compiled.clone());
+        registry.register("rule_cache_bytes", "Bytes in the cache of compiled rules", metrics.rule_cache_bytes.clone());
+        registry.register(
+            "rule_lines",
+            "Entries of shared scans, once for each rule that had to evaluate them",
+            metrics.rule_lines.clone(),
+        );
         registry.register("queue_seconds", "Time that queries wait for their turn", metrics.queue_seconds.clone());
         registry.register(
             "queries",

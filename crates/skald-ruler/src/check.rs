@@ -65,7 +65,8 @@ impl CheckedFile {
         for (number, group) in self.file.groups.iter().enumerate() {
             for (at, rule) in group.rules.iter().enumerate() {
                 let place = self.places.of(number, Some(at), RuleField::Expr);
-                found.extend(lint::warnings(rule).iter().map(|why| Finding { place, message: format!("warning: {why}") }));
+                let warnings = lint::warnings(rule).into_iter().chain(lint::late_lines(group, rule));
+                found.extend(warnings.map(|why| Finding { place, message: format!("warning: {why}") }));
             }
         }
         found.extend(self.unread.clone());
@@ -138,6 +139,22 @@ groups:
         assert_eq!(places("# nothing yet\n"), []);
         assert_eq!(places("groups:\n- name: none\n-\n- name: a\n  rules:\n  -\n  - alert: 'A\n  B'\n    expr: vector(1) > 2\n"), [(9, 11)]);
         assert_eq!(places("groups: []\n---\ngroups: []\n"), [(3, 1)]);
+    }
+
+    #[test]
+    fn a_window_that_equals_its_interval_gets_a_warning_unless_it_looks_back() {
+        for (setting, window, want) in [
+            ("", "[1m]", true),
+            ("interval: 5m", "[300s]", true),
+            ("", "[2m]", false),
+            ("interval: 30s", "[1m]", false),
+            ("query_offset: 30s", "[1m]", false),
+            ("", "[1m] offset 30s", false),
+        ] {
+            let file = format!("groups:\n- name: g\n  {setting}\n  rules:\n  - alert: A\n    expr: rate({{a=`b`}}{window}) > 0\n");
+            let warnings = check(&file).expect("valid").warnings();
+            assert_eq!(warnings.iter().any(|found| found.message.contains("arrive late") && found.place == Some((6, 11))), want, "{file}");
+        }
     }
 
     #[test]

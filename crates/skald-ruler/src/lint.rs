@@ -1,9 +1,11 @@
 //! Warnings about rules that are valid and will not do what their author wants.
 
 use crate::memory::InMemoryQuerier;
-use crate::{Rule, expr};
+use crate::{Group, Rule, expr};
+use skald_config::RulerConfig;
 use skald_logql::ast::{BinaryExpr, BinaryOp, LineOp, LineOperand, LogExpr, MatchOp, Matcher, MetricExpr, RangeOp, Stage, VectorOp};
 use skald_logql::exec::Selector;
+use skald_logql::units::format_duration;
 use skald_model::{Labels, RowsBuilder, TimeRange, Timestamp};
 
 /// Common names of the streams that hold a ruler's own log.
@@ -31,6 +33,15 @@ pub(crate) fn warnings(rule: &Rule) -> Vec<String> {
         found.push(format!("'{name}' matches its own line in the query log, if Skald's log is collected; add != \"source=ruler\""));
     }
     found
+}
+
+/// Warns of windows that do not overlap and end at the present. It assumes the ruler's default settings.
+pub(crate) fn late_lines(group: &Group, rule: &Rule) -> Option<String> {
+    let interval = if group.interval.is_zero() { RulerConfig::default().evaluation_interval } else { group.interval };
+    let expr = expr::parse(&rule.expr).filter(|_| group.query_offset.is_zero())?;
+    expr::ranges(&expr).find(|range| range.range == interval && range.offset_nanos <= 0)?;
+    let (name, window) = (rule.name(), format_duration(interval));
+    Some(format!("'{name}' misses lines that arrive late, since its window of {window} equals its interval; widen it, or set query_offset"))
 }
 
 fn holds(matcher: &Matcher, value: &str) -> bool {

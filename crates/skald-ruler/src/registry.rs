@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tracing::warn;
+use xxhash_rust::xxh3::xxh3_128;
 
 /// The store prefix for rule documents, with a folder per tenant.
 pub const FOLDER: &str = "~rules/";
@@ -22,6 +23,9 @@ const ATTEMPTS_MAX: usize = 10;
 
 /// Identifies a group: tenant, namespace, name.
 pub(crate) type GroupKey = (TenantId, String, String);
+
+/// A file and its hash. `None` if it is as before, since checking compiles every rule.
+type FileChange = Result<Option<(u128, CheckedFile)>, Finding>;
 
 /// A tenant's groups that were set through the API.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -78,8 +82,8 @@ pub(crate) struct Registry {
     is_files_only: bool,
     /// The number and contents of each tenant's latest document.
     known: Mutex<HashMap<TenantId, (u64, Vec<NamespacedGroup>)>>,
-    /// Each file's tenant, and its groups as of the last successful read.
-    files: Mutex<BTreeMap<PathBuf, (TenantId, Vec<Group>)>>,
+    /// Each file's tenant, and its hash and groups as of the last successful read.
+    files: Mutex<BTreeMap<PathBuf, (TenantId, u128, Vec<Group>)>>,
     broken_files: Gauge,
 }
 
@@ -175,7 +179,8 @@ impl Registry {
     async fn read_files(&self) {
         let Some(directory) = self.directory.clone() else { return };
         let disk = self.seams.disk.clone();
-        match run_blocking(self.seams.spawner.as_ref(), move || read_folder(disk.as_ref(), &directory)).await {
+        let hashes = self.files.lock().iter().map(|(path, (_, hash, _))| (path.clone(), *hash)).collect();
+        match run_blocking(self.seams.spawner.as_ref(), move || read_folder(disk.as_ref(), &directory, &hashes)).await {
             Ok(Ok(found)) => self.take_files(found),
             Ok(Err(error)) => warn!(error = chain(&error), "cannot read the folder of rules, those of before stay in force"),
             Err(WorkDropped) => {}
@@ -184,7 +189,7 @@ impl Registry {
 
     fn of_files(&self) -> BTreeMap<GroupKey, NamespacedGroup> {
         let mut all = BTreeMap::new();
-        for (path, (tenant, groups)) in self.files.lock().iter() {
+        for (path, (tenant, _, groups)) in self.files.lock().iter() {
             let namespace = path.file_name().unwrap_or_default().to_string_lossy();
             let namespaced = |group: &Group| NamespacedGroup { namespace: namespace.to_string(), group: group.clone(), policy: None };
             all.extend(groups.iter().map(|group| keyed(tenant, namespaced(group))));
@@ -192,15 +197,16 @@ impl Registry {
         all
     }
 
-    fn take_files(&self, found: Vec<(TenantId, PathBuf, Result<CheckedFile, Finding>)>) {
+    fn take_files(&self, found: Vec<(TenantId, PathBuf, FileChange)>) {
         let mut files = self.files.lock();
         files.retain(|path, _| found.iter().any(|(_, known, _)| known == path));
         self.broken_files.set(found.iter().filter(|(_, _, checked)| checked.is_err()).count() as i64);
         for (tenant, path, checked) in found {
             match checked {
-                Ok(CheckedFile { file, unread, .. }) => {
+                Ok(None) => {}
+                Ok(Some((hash, CheckedFile { file, unread, .. }))) => {
                     unread.inspect(|why| warn!(why = why.in_file(&path), "a part of a rule file is not read"));
-                    files.insert(path, (tenant, file.groups));
+                    files.insert(path, (tenant, hash, file.groups));
                 }
                 Err(why) if files.contains_key(&path) => {
                     warn!(why = why.in_file(&path), "a rule file is wrong, keeping its previous rules")
@@ -216,7 +222,11 @@ fn keyed(tenant: &TenantId, namespaced: NamespacedGroup) -> (GroupKey, Namespace
 }
 
 /// Reads `<folder>/<tenant>/<file>` for all tenants. Skips names that start with a dot, which Kubernetes adds to mounted volumes.
-fn read_folder(disk: &dyn Disk, directory: &Path) -> std::io::Result<Vec<(TenantId, PathBuf, Result<CheckedFile, Finding>)>> {
+fn read_folder(
+    disk: &dyn Disk,
+    directory: &Path,
+    hashes: &HashMap<PathBuf, u128>,
+) -> std::io::Result<Vec<(TenantId, PathBuf, FileChange)>> {
     let mut found = Vec::new();
     for entry in disk.list(directory)?.into_iter().filter(|entry| !entry.name.starts_with('.')) {
         let Ok(tenant) = TenantId::parse(&entry.name) else { continue };
@@ -229,15 +239,19 @@ fn read_folder(disk: &dyn Disk, directory: &Path) -> std::io::Result<Vec<(Tenant
         };
         for file in files.into_iter().filter(|file| !file.name.starts_with('.') && !file.is_dir) {
             let path = directory.join(&entry.name).join(&file.name);
-            let checked = read_file(disk, &path);
+            let checked = read_file(disk, &path, hashes.get(&path).copied());
             found.push((tenant.clone(), path, checked));
         }
     }
     Ok(found)
 }
 
-fn read_file(disk: &dyn Disk, path: &Path) -> Result<CheckedFile, Finding> {
+fn read_file(disk: &dyn Disk, path: &Path, known_hash: Option<u128>) -> FileChange {
     let bytes = disk.read(path).map_err(|error| Finding { place: None, message: error.to_string() })?;
+    let hash = xxh3_128(&bytes);
+    if known_hash == Some(hash) {
+        return Ok(None);
+    }
     let text = decode_text(&bytes).map_err(|error| Finding { place: error.place(), message: error.to_string() })?;
-    check(&text).map_err(|mut errors| errors.swap_remove(0))
+    check(&text).map(|checked| Some((hash, checked))).map_err(|mut errors| errors.swap_remove(0))
 }

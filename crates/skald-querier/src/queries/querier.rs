@@ -12,6 +12,7 @@ use crate::request::lanes::Lanes;
 use crate::request::queue::{Queue, QueueBounds};
 use crate::request::record::Record;
 use crate::request::work::Work;
+use crate::rules::CompiledRules;
 use crate::sources::cache::ResultCache;
 use crate::sources::copies::OverlapCache;
 use crate::sources::reader::Reader;
@@ -61,6 +62,9 @@ struct Inner {
     queue: Queue,
     /// For the shares of other queriers. In one queue with queries, two queriers could wait for each other.
     share_queue: Queue,
+    /// For rules, so that they take no turn from other queries.
+    rule_queue: Queue,
+    compiled_rules: CompiledRules,
     tails: Tails,
     exports: Exports,
     cache: Arc<ResultCache>,
@@ -91,6 +95,8 @@ impl Querier {
             tails: Tails::new(config.server.http_listen_conn_limit, metrics.tail_active.clone()),
             exports: Exports::new(&config),
             share_queue: Queue::new(bounds, metrics.share_queue_len.clone()),
+            rule_queue: Queue::new(bounds, metrics.rule_queue_len.clone()),
+            compiled_rules: CompiledRules::new(config.cache_bytes().rules),
             queue: Queue::new(bounds, metrics.queue_len.clone()),
             cache: Arc::new(ResultCache::new(config.cache_bytes().results, metrics.clone())),
             overlaps: Arc::new(OverlapCache::new(config.cache_bytes().overlaps, metrics.overlap_cache_bytes.clone())),
@@ -108,6 +114,15 @@ impl Querier {
     /// Returns a querier that shares large queries with `peers`. Results are the same.
     pub fn with_peers(&self, peers: Peers) -> Self {
         Querier { peers, ..self.clone() }
+    }
+
+    /// Keeps rules off one thread of the CPU pool, if it has several. For a process that answers other queries too.
+    pub fn keep_thread_from_rules(&self) {
+        self.inner.lanes.keep_thread_from_rules();
+    }
+
+    pub(crate) fn compiled_rules(&self) -> &CompiledRules {
+        &self.inner.compiled_rules
     }
 
     pub(crate) fn peers(&self) -> Vec<Peer> {
@@ -203,6 +218,13 @@ impl Querier {
         Caller::new(tenants, self.inner.limits.as_ref(), tags, work)
     }
 
+    /// Like [`Querier::caller`], with the queue, lane and timeout of rules.
+    pub(crate) fn rule_caller(&self, tenant: &TenantId, tags: QueryTags) -> Caller {
+        let tenants: Arc<[TenantId]> = [tenant.clone()].into();
+        let work = Work::new(self.inner.memory.budget(), self.inner.lanes.of_rules(&tenants), Record::default(), self.inner.clock.clone());
+        Caller::new(tenants, self.inner.limits.as_ref(), tags, work).for_rules()
+    }
+
     /// A caller keeps the limits that it began with. These follow the runtime overrides.
     pub(crate) fn current_limits(&self, tenant: &TenantId) -> Arc<Limits> {
         self.inner.limits.limits(tenant)
@@ -215,7 +237,8 @@ impl Querier {
         checks::enabled(caller.limits())?;
         let unless_finished = caller.work().guard();
         let before = self.inner.clock.monotonic();
-        let _turn = self.inner.queue.turn(caller.shared_tenants(), caller.waiting_bytes()).await.map_err(|_| QueryError::QueueFull)?;
+        let queue = if caller.is_rule() { &self.inner.rule_queue } else { &self.inner.queue };
+        let _turn = queue.turn(caller.shared_tenants(), caller.waiting_bytes()).await.map_err(|_| QueryError::QueueFull)?;
         let queued = self.inner.clock.monotonic().saturating_sub(before);
         self.inner.metrics.queue_seconds.observe(queued.as_secs_f64());
         caller.work().record().queued(queued);

@@ -57,24 +57,29 @@ impl Querier {
 
     /// Checks a query against the caller's limits and returns its planning parameters.
     pub(crate) fn admit(&self, caller: &Caller, request: &mut QueryRequest) -> Result<PlanParams, QueryError> {
-        let limits = caller.limits();
         let record = caller.work().record();
         record.asked("log", &request.text, (request.start, request.end), request.step);
         let expr = skald_logql::parse(&request.text)?;
         if matches!(expr, Expr::Metric(_)) {
             record.asked("metric", &request.text, (request.start, request.end), request.step);
         }
-        checks::blocked(&expr, &request.text, caller)?;
-        checks::query(&expr, request, limits)?;
+        self.admit_parsed(caller, &expr, request)
+    }
+
+    /// Like [`Querier::admit`], for a request whose text is `expr`.
+    pub(crate) fn admit_parsed(&self, caller: &Caller, expr: &Expr, request: &mut QueryRequest) -> Result<PlanParams, QueryError> {
+        let limits = caller.limits();
+        checks::blocked(expr, &request.text, caller)?;
+        checks::query(expr, request, limits)?;
         request.start = checks::lookback(request.start, request.end, limits, self.now())?;
-        let params = PlanParams { rewrites: self.rewrites(), ..plan_params(&expr, request, caller, self.now()) };
-        checks::selectors(&expr, limits)?;
+        let params = PlanParams { rewrites: self.rewrites(), ..plan_params(expr, request, caller, self.now()) };
+        checks::selectors(expr, limits)?;
         Ok(params)
     }
 
     /// Reads once more if data was unreadable because an object was merged or uploaded meanwhile, or its ingester died. Its entries are
     /// elsewhere then.
-    pub(super) async fn again_if_moved<T, F: Future<Output = Result<T, QueryError>>>(
+    pub(crate) async fn again_if_moved<T, F: Future<Output = Result<T, QueryError>>>(
         &self,
         read: impl Fn() -> F,
         stats: fn(&T) -> &QueryStats,

@@ -29,6 +29,7 @@ pub struct Caller {
     limits: Arc<Limits>,
     tags: QueryTags,
     takes_cached: bool,
+    is_rule: bool,
     /// Bytes of the request's parameters.
     request_bytes: usize,
     work: Work,
@@ -41,7 +42,17 @@ impl Caller {
         let limits = of_each.reduce(|one, other| Arc::new(one.strictest(&other))).unwrap_or_default();
         let key = tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|");
         work.record().of_caller(&key, tags.as_str(), work.budget());
-        Caller { tenants, key: key.into(), policies: BTreeMap::new(), limits, tags, takes_cached: true, request_bytes: 0, work }
+        Caller {
+            tenants,
+            key: key.into(),
+            policies: BTreeMap::new(),
+            limits,
+            tags,
+            takes_cached: true,
+            is_rule: false,
+            request_bytes: 0,
+            work,
+        }
     }
 
     /// Sets the policy of each tenant. `None` allows all its streams.
@@ -86,8 +97,13 @@ impl Caller {
         self
     }
 
-    /// Applies the tenant's rule evaluation timeout, if set.
-    pub(crate) fn with_timeout_of_rules(mut self) -> Self {
+    pub(crate) fn is_rule(&self) -> bool {
+        self.is_rule
+    }
+
+    /// Marks it as a rule, and applies the tenant's rule evaluation timeout, if set.
+    pub(crate) fn for_rules(mut self) -> Self {
+        self.is_rule = true;
         let timeout = self.limits.ruler_remote_evaluation_timeout;
         if !timeout.is_zero() {
             Arc::make_mut(&mut self.limits).query_timeout = timeout;

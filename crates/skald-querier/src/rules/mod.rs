@@ -1,6 +1,9 @@
 //! The querier as the ruler sees it: complete answers or errors, and one scan for the rules of a selector.
 
+mod compiled;
 mod shared_scan;
+
+pub(crate) use compiled::CompiledRules;
 
 use crate::http::query_log::Ending;
 use crate::request::budget::MemoryReservation;
@@ -10,8 +13,9 @@ use crate::{Answer, AnswerData, Caller, Querier, QueryError, QueryRequest, Query
 use async_trait::async_trait;
 use axum::http::StatusCode;
 use futures::StreamExt;
+use parking_lot::Mutex;
 use skald_logql::exec::{LeafState, StreamPolicy};
-use skald_logql::plan::{MetricPlan, Plan, plan};
+use skald_logql::plan::MetricPlan;
 use skald_model::{TenantId, TimeRange, Timestamp};
 use skald_rpc::{QueryFailure, Sample, TaggedQuery, http_status};
 use skald_runtime::chain;
@@ -104,7 +108,7 @@ impl skald_rpc::Querier for Querier {
 
 impl Querier {
     fn ruler(&self, tenant: &TenantId, tags: &str, policy: Option<&StreamPolicy>) -> Caller {
-        self.caller(vec![tenant.clone()], QueryTags::new(tags)).with_policies(|_| policy).with_timeout_of_rules()
+        self.rule_caller(tenant, QueryTags::new(tags)).with_policies(|_| policy)
     }
 
     /// Compiles the query's policy on the CPU pool.
@@ -116,12 +120,10 @@ impl Querier {
     }
 
     async fn plan_rule(&self, tenant: &TenantId, Rule { query, policy }: &Rule<'_>, at: Timestamp) -> Result<Option<Planned>, QueryError> {
-        let (caller, mut request) = (self.ruler(tenant, &query.tags, policy.as_ref()), instant(query, at));
-        let params = self.admit(&caller, &mut request)?;
-        Ok(match caller.work().on_pool(move || Ok(plan(&skald_logql::parse(&request.text)?, &params)?)).await? {
-            Plan::Metric(plan) => Some(Planned { counted: plan.leaves().iter().map(|_| None).collect(), plan, policy: policy.clone() }),
-            Plan::Log(_) | Plan::Arranged(_) => None,
-        })
+        let caller = self.ruler(tenant, &query.tags, policy.as_ref());
+        let (querier, work, query) = (self.clone(), caller.work().clone(), TaggedQuery::clone(query));
+        let plan = work.on_pool(move || querier.plan_at(&caller, &query, at)).await?;
+        Ok(plan.map(|plan| Planned { counted: plan.leaves().iter().map(|_| None).collect(), plan, policy: policy.clone() }))
     }
 
     async fn answer_rule(
@@ -133,11 +135,14 @@ impl Querier {
     ) -> Result<Vec<Sample>, QueryFailure> {
         let caller = self.ruler(tenant, &query.tags, policy.as_ref());
         let answer = async {
-            let Some(Planned { plan, counted, .. }) = planned.filter(|planned| planned.counted.iter().any(Option::is_some)) else {
+            let Some(Planned { plan, counted, .. }) = planned else {
                 return self.query(&caller, instant(query, at)).await;
             };
             caller.work().record().asked("metric", &query.text, (at, at), None);
-            let mut answer = self.in_turn(&caller, self.metric(&caller, plan, counted, None)).await?;
+            let (started, counted) = (self.monotonic(), Mutex::new(counted));
+            let read = || self.metric(&caller, plan.clone(), std::mem::take(&mut *counted.lock()), None);
+            let mut answer = self.in_turn(&caller, self.again_if_moved(read, |answer| &answer.stats)).await?;
+            answer.stats.exec_time = self.monotonic() - started;
             answer.cut_series(caller.limits().max_query_series);
             answer.record_for(&caller);
             Ok(answer)

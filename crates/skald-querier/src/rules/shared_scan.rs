@@ -1,4 +1,5 @@
 //! Leaves with the same selector, window and stream policy are counted in one pass: entries are found, fetched and decoded once.
+//! Those with equal leading stages evaluate only the entries that their [`Sieve`] leaves them.
 
 use super::{Planned, TAGS};
 use crate::evaluate::operator::Operator;
@@ -7,12 +8,12 @@ use crate::queries::sharing::Share;
 use crate::sources::wanted::Wanted;
 use crate::{Caller, Querier, QueryError};
 use skald_logql::exec::{
-    Batch, Bounds, Columns, EvalError, LeafState, LineNeed, Pipeline, Probe, RangeLeaf, RequiredColumns, Selection, Selector, Stats,
+    Batch, Bounds, Columns, EvalError, LeafState, LineNeed, Pipeline, Probe, RangeLeaf, RequiredColumns, Selection, Selector, Sieve, Stats,
     StreamPolicy,
 };
 use skald_logql::plan::{Direction, LogPlan, Params, Plan, plan};
 use skald_model::{TenantId, Timestamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +56,9 @@ impl Querier {
         let reading = reading(&leaves);
         let wanted = Scanned { streams: streams_of(caller, &selector).await?, probe: reading.probe.clone(), needs: reading.needs.clone() };
         let scan = self.scan(caller, Arc::new(wanted), range, Direction::Backward, &Share::whole()).await?;
+        let leaves = work.on_pool(move || Ok(Arc::new(Leaves::new(leaves)))).await?;
         let (members, warnings, stats) = scan.read(reading, move || Members::of(&leaves)).await?.keep(work);
+        self.metrics().rule_lines.inc_by(members.lines);
         work.record().answered(&stats, warnings.len());
         if !warnings.is_empty() || !stats.is_complete() {
             return Ok(None);
@@ -121,12 +124,49 @@ fn reading(leaves: &[Arc<RangeLeaf>]) -> Reading {
     Reading { needs, probe, pipeline: None, laziness: Laziness::Whole, slice: None }
 }
 
-/// The state of each leaf; `None` once it has failed.
-struct Members(Vec<Option<LeafState>>);
+/// The leaves of a scan.
+struct Leaves {
+    all: Vec<Arc<RangeLeaf>>,
+    sieves: Vec<Sieve>,
+    /// The numbers of those in no sieve.
+    unsieved: Vec<usize>,
+}
+
+impl Leaves {
+    fn new(all: Vec<Arc<RangeLeaf>>) -> Self {
+        let sieves = Sieve::of(&all.iter().map(|leaf| leaf.pipeline()).collect::<Vec<_>>());
+        let sieved: BTreeSet<_> = sieves.iter().flat_map(Sieve::numbers).collect();
+        let unsieved = (0..all.len()).filter(|number| !sieved.contains(number)).collect();
+        Leaves { all, sieves, unsieved }
+    }
+}
+
+struct Members {
+    leaves: Arc<Leaves>,
+    /// The state of each leaf; `None` once it has failed.
+    states: Vec<Option<LeafState>>,
+    /// The entries that the leaves have evaluated, summed over the leaves.
+    lines: u64,
+}
 
 impl Members {
-    fn of(leaves: &[Arc<RangeLeaf>]) -> Self {
-        Members(leaves.iter().map(|leaf| Some(LeafState::new(leaf.clone()))).collect())
+    fn of(leaves: &Arc<Leaves>) -> Self {
+        Members { states: leaves.all.iter().map(|leaf| Some(LeafState::new(leaf.clone()))).collect(), leaves: leaves.clone(), lines: 0 }
+    }
+
+    /// Adds rows to one leaf, and returns how many passed. `held` is the memory of all states.
+    fn add_to(&mut self, number: usize, batch: &Batch<'_>, selection: &Selection, held: &mut usize) -> Result<u64, EvalError> {
+        let member = &mut self.states[number];
+        let Some(state) = member else { return Ok(0) };
+        if selection.is_empty(batch.len()) || !state.leaf().pipeline().stream_can_match(batch.labels) {
+            return Ok(0);
+        }
+        let bounds = MemberBounds { all: batch.bounds, others: *held - state.heap_bytes() };
+        let stats = state.add_batch(&Batch { bounds: &bounds, ..*batch }, selection).inspect_err(|_| *member = None).unwrap_or_default();
+        self.lines += stats.rows;
+        *held = bounds.others + member.as_ref().map_or(0, LeafState::heap_bytes);
+        batch.bounds.check(*held)?;
+        Ok(stats.matched)
     }
 }
 
@@ -146,33 +186,35 @@ impl Operator for Members {
     type Output = Vec<Option<LeafState>>;
 
     fn add(&mut self, batch: &Batch<'_>, selection: &Selection, _order: (u64, u64)) -> Result<Stats, EvalError> {
-        let mut most = Stats::default();
+        let leaves = self.leaves.clone();
         let mut held = self.heap_bytes();
-        for member in &mut self.0 {
-            let Some(state) = member.as_mut().filter(|state| state.leaf().pipeline().stream_can_match(batch.labels)) else { continue };
-            let bounds = MemberBounds { all: batch.bounds, others: held - state.heap_bytes() };
-            match state.add_batch(&Batch { bounds: &bounds, ..*batch }, selection) {
-                Ok(stats) => most = std::cmp::max_by_key(most, stats, |stats| (stats.line_bytes, stats.rows)),
-                Err(_) => *member = None,
-            }
-            held = bounds.others + member.as_ref().map_or(0, LeafState::heap_bytes);
-            batch.bounds.check(held)?;
+        let mut matched = 0;
+        for number in &leaves.unsieved {
+            matched = matched.max(self.add_to(*number, batch, selection, &mut held)?);
         }
-        Ok(most)
+        for sieve in &leaves.sieves {
+            let bounds = MemberBounds { all: batch.bounds, others: held };
+            for (number, left) in sieve.numbers().iter().zip(sieve.select(&Batch { bounds: &bounds, ..*batch }, selection)?) {
+                matched = matched.max(self.add_to(*number, batch, &left, &mut held)?);
+            }
+        }
+        let line_bytes = batch.lines.filter(|lines| !lines.bytes.is_empty()).map_or(0, |lines| lines.selected_bytes(selection));
+        Ok(Stats { rows: selection.len(batch.len()) as u64, matched, line_bytes })
     }
 
     fn merge(&mut self, other: Self) -> Result<(), EvalError> {
-        for (member, other) in self.0.iter_mut().zip(other.0) {
+        self.lines += other.lines;
+        for (member, other) in self.states.iter_mut().zip(other.states) {
             *member = member.take().zip(other).and_then(|(mut one, two)| one.merge(two).ok().map(|()| one));
         }
         Ok(())
     }
 
     fn finish(self) -> Vec<Option<LeafState>> {
-        self.0
+        self.states
     }
 
     fn heap_bytes(&self) -> usize {
-        self.0.iter().flatten().map(LeafState::heap_bytes).sum()
+        self.states.iter().flatten().map(LeafState::heap_bytes).sum()
     }
 }

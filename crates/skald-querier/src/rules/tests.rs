@@ -1,4 +1,5 @@
 use crate::testing::{World, tenant};
+use futures::FutureExt;
 use futures::executor::block_on;
 use skald_config::{Config, Limits};
 use skald_model::{ErrorKind, Rows, RowsBuilder, TimeRange, Timestamp};
@@ -120,4 +121,55 @@ fn a_rule_whose_policy_cannot_be_read_fails_alone() {
     let broken = TaggedQuery { policy: Some(vec!["{pod=".to_owned()]), ..query("rate(APP[5m])") };
     let results = block_on(world().querier.evaluate(&tenant("t"), &[broken, query("rate(APP[5m])")], Timestamp::from_secs(600)));
     assert!(matches!(&results[..], [Err(error), Ok(_)] if error.message.starts_with("invalid stream policy")), "{results:?}");
+}
+
+/// Each matches the line of one second from 451 to 550: stored, in memory, or both.
+fn detections() -> Vec<TaggedQuery> {
+    (451..=550).map(|id| query(&format!("sum(count_over_time(APP | logfmt | level=~`(?i)INFO|ERR.+` and id=~`^{id}$` [5m]))"))).collect()
+}
+
+fn total(world: &World, queries: &[TaggedQuery], second: i64) -> usize {
+    let results = block_on(world.querier.evaluate(&tenant("t"), queries, Timestamp::from_secs(second)));
+    results.into_iter().flat_map(|samples| samples.expect("answered")).map(|sample| sample.value as usize).sum()
+}
+
+#[test]
+fn rules_with_equal_leading_stages_evaluate_only_their_matches() {
+    let world = world();
+    assert_eq!(total(&world, &detections(), 600), 149);
+    assert_eq!(world.querier.metrics().rule_lines.get(), 149);
+}
+
+#[test]
+fn a_rule_is_compiled_once_unless_it_reads_the_clock() {
+    let world = world();
+    assert_eq!([460, 600, 840].map(|second| total(&world, &detections(), second)), [20, 149, 10]);
+    assert_eq!(total(&world, &detections()[..1], 600), 2);
+    assert_eq!(world.querier.metrics().rules_compiled.get(), 100);
+    let with_clock = [query("sum by (t) (count_over_time(APP | label_format t=`{{now}}` [1s]))")];
+    assert_eq!([400, 600].map(|second| total(&world, &with_clock, second)), [2, 1]);
+    assert_eq!(world.querier.metrics().rules_compiled.get(), 102);
+}
+
+#[test]
+fn a_full_cache_of_rules_keeps_its_bound_and_some_of_them() {
+    let mut config = Config::default();
+    config.querier.memory_budget.0 = 4 << 20;
+    let bound = config.cache_bytes().rules;
+    let world = World::new(config, Limits::default());
+    assert_eq!([1, 2].map(|second| total(&world, &detections(), second)), [0, 0]);
+    let metrics = world.querier.metrics();
+    assert!((bound / 2..=bound).contains(&(metrics.rule_cache_bytes.get() as u64)));
+    assert!((101..190).contains(&metrics.rules_compiled.get()), "{}", metrics.rules_compiled.get());
+}
+
+#[test]
+fn a_query_gets_its_turn_while_rules_wait_for_theirs() {
+    let querier = world().querier;
+    let rule = querier.ruler(&tenant("t"), "", None);
+    let mut rules = futures::future::join_all((0..10).map(|_| querier.in_turn::<()>(&rule, std::future::pending())));
+    assert!((&mut rules).now_or_never().is_none());
+    let person = querier.caller(vec![tenant("t")], Default::default());
+    assert!(matches!(querier.in_turn(&person, async { Ok(()) }).now_or_never(), Some(Ok(()))));
+    assert!(querier.in_turn(&rule, async { Ok(()) }).now_or_never().is_none());
 }
