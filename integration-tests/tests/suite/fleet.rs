@@ -1,6 +1,6 @@
 //! A slice of the fleet trial: answers find what was generated, and are the same fresh and merged.
 
-use skald_testkit::fleet::{ENTRY_BYTES, PLANTED_ENTRIES};
+use skald_testkit::fleet::{ENTRY_BYTES_WITH_WIDE, PLANTED_ENTRIES};
 use std::process::Command;
 
 const MEGABYTES: u64 = 1;
@@ -22,7 +22,11 @@ fn answers_about_the_fleet_are_the_same_fresh_and_merged() {
         let rows = tables.lines().filter(|line| line.starts_with(&format!("| {question} |")));
         assert_eq!(rows.filter(|row| row.ends_with(&format!("| {items}; {total} |"))).count(), 2, "{question}: {tables}");
     };
-    check("all lines", 1, MEGABYTES * 1_000_000 / ENTRY_BYTES);
+    check("all lines", 1, MEGABYTES * 1_000_000 / ENTRY_BYTES_WITH_WIDE);
+    for kind in ["wide json", "shuffled keys", "page"] {
+        let rows: Vec<_> = tables.lines().filter(|line| line.starts_with(&format!("| {kind}: "))).collect();
+        assert!(!rows.is_empty() && rows.iter().all(|row| !row.ends_with("| 0; 0 |")), "{rows:#?}");
+    }
     check("an id that is nowhere", 0, 0);
     for question in ["trace id in any line", "trace id in any metadata", "request id in one service's lines"] {
         check(question, PLANTED_ENTRIES, PLANTED_ENTRIES);

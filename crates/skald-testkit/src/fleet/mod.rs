@@ -6,6 +6,7 @@ mod service;
 mod shapes;
 #[cfg(test)]
 mod tests;
+mod wide;
 
 use draw::Draw;
 use service::{Pod, Service};
@@ -15,6 +16,8 @@ use skald_model::{Day, Labels, Rows, RowsBuilder, Timestamp};
 
 /// Bytes of an entry's line and metadata, about.
 pub const ENTRY_BYTES: u64 = 330;
+/// The same in [`entries_with_wide`].
+pub const ENTRY_BYTES_WITH_WIDE: u64 = 410;
 /// The `trace_id` of [`PLANTED_ENTRIES`] lines of JSON.
 pub const LINE_TRACE: &str = "5b8aa5a2d2c872e8321cf37308d69df2";
 /// The `trace_id` in the metadata of [`PLANTED_ENTRIES`] entries.
@@ -60,6 +63,20 @@ pub fn entries(seed: u64, day: Day, count: u64) -> impl Iterator<Item = Entry> {
         let service = std::iter::repeat_with(|| draw.favourite(&services)).find(is_fit).expect("it repeats for ever");
         let at = Timestamp(day.start().0 + since_midnight_ns);
         entry(service, service.pod(since_midnight_ns, &draw), at, planted.map(|(_, id)| id), &draw)
+    })
+}
+
+/// Like [`entries`], but a tenth are of two more services: `kube-audit` writes [`Shape::Audit`], and `gateway` [`Shape::Shuffled`].
+pub fn entries_with_wide(seed: u64, day: Day, count: u64) -> impl Iterator<Item = Entry> {
+    let draw = Draw::new(!seed);
+    let services = [("kube-audit", Shape::Audit), ("gateway", Shape::Shuffled)];
+    let services = services.map(|(name, shape)| Service::named(name.to_owned(), shape, SERVICES, &draw));
+    entries(seed, day, count).zip(0..).map(move |(usual, number)| {
+        if planted(number, count).is_some() || !draw.one_in(10) {
+            return usual;
+        }
+        let service = draw.any(&services);
+        entry(service, service.pod(usual.timestamp.0 - day.start().0, &draw), usual.timestamp, None, &draw)
     })
 }
 

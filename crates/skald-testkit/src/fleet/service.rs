@@ -56,6 +56,10 @@ impl Service {
                 (format!("{}-{role}", NOUNS[rank % NOUNS.len()]), OWN_SHAPES[rank % OWN_SHAPES.len()])
             }
         };
+        Self::named(name, shape, rank, draw)
+    }
+
+    pub(super) fn named(name: String, shape: Shape, rank: usize, draw: &Draw) -> Self {
         let (namespace, replicas) = (format!("team-{}", rank % NAMESPACES), 2 + 196 / (6 + rank));
         let rollouts = std::array::from_fn(|_| {
             let replica_set = draw.hex(9);

@@ -11,7 +11,7 @@ pub enum Shape {
     Nginx,
     /// Flat JSON whose fields vary with the message. Errors have a stack trace.
     Zap,
-    /// An access log in JSON whose members come in changing order.
+    /// An access log in JSON whose members are rotated.
     Envoy,
     /// Nested JSON with optional members.
     Pino,
@@ -25,15 +25,20 @@ pub enum Shape {
     Klog,
     /// PostgreSQL's statements with their durations.
     Postgres,
+    /// Kubernetes' audit log: nested JSON with 20 to over 100 fields in a line, and hundreds in all.
+    Audit,
+    /// An access log in JSON whose members come in any order, as from a hash map.
+    Shuffled,
 }
 
 impl Shape {
+    /// All but the two that only [`entries_with_wide`](super::entries_with_wide) has.
     pub const ALL: [Shape; 9] =
         [Self::Nginx, Self::Zap, Self::Envoy, Self::Pino, Self::OpenTelemetry, Self::Ecs, Self::Logfmt, Self::Klog, Self::Postgres];
 
     /// Whether each line is a JSON object.
     pub fn is_json(self) -> bool {
-        matches!(self, Self::Zap | Self::Envoy | Self::Pino | Self::Ecs)
+        matches!(self, Self::Zap | Self::Envoy | Self::Pino | Self::Ecs | Self::Audit | Self::Shuffled)
     }
 }
 
@@ -62,6 +67,8 @@ impl Writer<'_> {
             Shape::Logfmt => self.logfmt(),
             Shape::Klog => self.klog(),
             Shape::Postgres => self.postgres(),
+            Shape::Audit => self.audit(),
+            Shape::Shuffled => self.shuffled(),
         }
     }
 
@@ -226,7 +233,7 @@ impl Writer<'_> {
         self.planted.map_or_else(|| self.draw.hex(16) + &self.draw.hex(16), str::to_owned)
     }
 
-    fn rfc3339(&self) -> String {
+    pub(super) fn rfc3339(&self) -> String {
         format!("{}T{}.{:03}Z", self.date(), self.clock(), self.micros() / 1000)
     }
 

@@ -13,7 +13,7 @@ fn after_string(text: &str) -> Option<&str> {
     loop {
         match chars.next().filter(|char| !char.is_control())? {
             '"' => return Some(chars.as_str()),
-            '\\' => drop(chars.next().filter(|escaped| "\"\\nt".contains(*escaped))?),
+            '\\' => drop(chars.next().filter(|escaped| "\"\\ntu".contains(*escaped))?),
             _ => {}
         }
     }
@@ -105,4 +105,19 @@ fn a_day_has_sixty_uneven_services_in_over_two_thousand_streams() {
     assert!(largest > entries.len() / 8, "{largest}");
     let bytes = (entries.iter().map(Entry::bytes).sum::<usize>() / entries.len()) as u64;
     assert!(bytes.abs_diff(ENTRY_BYTES) < ENTRY_BYTES / 10, "{bytes}");
+}
+
+#[test]
+fn wide_lines_have_over_a_hundred_keys_and_shuffled_ones_never_the_same_order() {
+    let entries: Vec<Entry> = entries_with_wide(7, DAY, 5000).collect();
+    let keys = |shape| -> Vec<Vec<&str>> {
+        let lines = entries.iter().filter(|entry| entry.shape == shape).map(|entry| &entry.line);
+        let valid = lines.inspect(|line| assert_eq!(after_json(line), Some(""), "{line}"));
+        valid.map(|line| line.rsplit("\":").skip(1).filter_map(|before| before.rsplit('"').next()).collect()).collect()
+    };
+    assert!(keys(Shape::Audit).iter().filter(|keys| keys.len() > 100).count() > 50);
+    let orders = keys(Shape::Shuffled);
+    assert!(orders.len() > 200 && BTreeSet::from_iter(&orders).len() == orders.len());
+    let bytes = (entries.iter().map(Entry::bytes).sum::<usize>() / entries.len()) as u64;
+    assert!(bytes.abs_diff(ENTRY_BYTES_WITH_WIDE) < ENTRY_BYTES_WITH_WIDE / 10, "{bytes}");
 }

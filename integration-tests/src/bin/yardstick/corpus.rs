@@ -86,10 +86,10 @@ impl Corpus {
 
     /// About so many bytes of the fleet's entries, as the agent of each node would push them.
     pub fn of_fleet(seed: u64, bytes: u64, day: Day) -> Result<Self, Box<dyn Error>> {
-        let (lines, range) = (bytes / fleet::ENTRY_BYTES, day.range());
+        let (lines, range) = (bytes / fleet::ENTRY_BYTES_WITH_WIDE, day.range());
         let mut corpus = Corpus { pushes: Vec::new(), lines, line_bytes: 0, start: range.start.0, end: range.end.0 - 1 };
         let mut agents = BTreeMap::<usize, (usize, BTreeMap<String, Vec<Entry>>)>::new();
-        for next in fleet::entries(seed, day, lines) {
+        for next in fleet::entries_with_wide(seed, day, lines) {
             let (gathered_bytes, streams) = agents.entry(next.node).or_default();
             *gathered_bytes += next.bytes();
             corpus.line_bytes += next.bytes() as u64;

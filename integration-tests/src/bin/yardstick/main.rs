@@ -11,6 +11,7 @@ mod rules;
 mod samples;
 mod scaling;
 mod server;
+mod stored;
 
 use clap::Parser;
 use std::error::Error;

@@ -43,14 +43,14 @@ pub fn ask_in_turn(servers: &[Server], question: &Question, corpus: &Corpus, run
 impl Reply {
     /// # Errors
     /// The answer is missing, is a refusal, or is a result with a warning.
-    pub fn of_skald(client: &Client, path: &str) -> Result<Self, Box<dyn Error>> {
-        let (ms, answer) = timed(client, path)?;
+    pub fn of_skald(client: &Client, question: &Question, corpus: &Corpus) -> Result<Self, Box<dyn Error>> {
+        let (ms, answer) = timed(client, &question.skald_path(corpus), question.skald_headers())?;
         let answer = answer.json();
         // Patterns have a warning whenever some lines are too rare for one.
         if let Some(warnings) = answer.get("warnings").filter(|_| answer["data"]["resultType"].is_string()) {
             return Err(format!("warnings: {warnings}").into());
         }
-        let lists = [&answer["data"]["result"], &answer["data"], &answer["fields"]];
+        let lists = [&answer["data"]["result"], &answer["data"], &answer["fields"], &answer["data"]["fields"]];
         let items = lists.into_iter().find_map(Value::as_array).map_or(&[][..], Vec::as_slice);
         let mut rows: Vec<(String, f64)> = items.iter().flat_map(rows_of).collect();
         rows.sort_by(|one, other| one.0.cmp(&other.0));
@@ -63,7 +63,7 @@ impl Reply {
     /// # Errors
     /// The answer is missing, or is a refusal.
     pub fn of_victoria_logs(client: &Client, path: &str) -> Result<Self, Box<dyn Error>> {
-        let (ms, answer) = timed(client, path)?;
+        let (ms, answer) = timed(client, path, &[])?;
         let row = |line: &str| Ok((String::new(), number(&serde_json::from_str::<Value>(line)?["n"]).unwrap_or(1.0)));
         let rows = answer.text().lines().map(row).collect::<Result<Vec<_>, serde_json::Error>>()?;
         Ok(Reply { times_ms: vec![ms], count: rows.len(), rows })
@@ -98,15 +98,19 @@ impl Reply {
     }
 }
 
-fn timed(client: &Client, path: &str) -> Result<(f64, Answer), Box<dyn Error>> {
+fn timed(client: &Client, path: &str, headers: &[(&str, &str)]) -> Result<(f64, Answer), Box<dyn Error>> {
+    let headers = [headers, &[("cache-control", "no-cache"), ("accept-encoding", "identity")]].concat();
     let begun = Instant::now();
-    let answer = client.call("GET", path, &[("cache-control", "no-cache"), ("accept-encoding", "identity")], b"")?;
+    let answer = client.call("GET", path, &headers, b"")?;
     let ms = begun.elapsed().as_secs_f64() * 1e3;
     if answer.status == 200 { Ok((ms, answer)) } else { Err(format!("{}: {}", answer.status, answer.text()).into()) }
 }
 
-/// The rows of a stream or a series. Other items have none.
+/// The rows of a stream, a series or a facet. Other items have none.
 fn rows_of(item: &Value) -> Vec<(String, f64)> {
+    if let Some(lines) = item["count"].as_f64() {
+        return vec![(item["name"].to_string(), lines)];
+    }
     let points = item["values"].as_array().into_iter().flatten().chain(item.get("value"));
     match item.get("stream").map(Value::to_string) {
         Some(labels) => points.map(|entry| (format!("{labels}{entry}"), 1.0)).collect(),

@@ -2,7 +2,8 @@ use super::Args;
 use super::corpus::{Corpus, Push};
 use super::question::Question;
 use super::reply::Reply;
-use integration_tests::{Client, Cluster, cpu_seconds, files_below, memory_mib};
+use super::stored::{bytes_of, live_files};
+use integration_tests::{Client, Cluster, cpu_seconds, memory_mib};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -25,7 +26,6 @@ pub struct Server {
     pushes: Client,
     questions: Client,
     push: String,
-    is_merged: bool,
 }
 
 enum Processes {
@@ -69,7 +69,7 @@ impl Server {
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(|error| format!("start {name}: {error}"))?;
         let client = Client::without_limit(&format!("http://127.0.0.1:{port}"));
         let processes = Processes::One { command: Box::new(command), child, data: data.to_owned() };
-        let mut server = Server { name, processes, questions: client.clone(), pushes: client, push: push.to_owned(), is_merged: false };
+        let mut server = Server { name, processes, questions: client.clone(), pushes: client, push: push.to_owned() };
         server.wait_until(ready)?;
         Ok(server)
     }
@@ -101,7 +101,6 @@ impl Server {
             pushes,
             questions,
             push: "/loki/api/v1/push".to_owned(),
-            is_merged: false,
         })
     }
 
@@ -143,11 +142,9 @@ impl Server {
         }
     }
 
-    /// Bytes on the disk; not known of a cluster, whose bucket holds what is merged and what it was merged from.
+    /// Live bytes on the disk; not known of a cluster, whose bucket holds what is merged and what it was merged from.
     pub fn stored(&self) -> std::io::Result<Option<u64>> {
-        // What was merged stays for a while.
-        let is_live = |file: &PathBuf| !(self.is_merged && is_in(file, "incoming"));
-        self.data().map(|data| bytes_of(files_below(data).into_iter().filter(is_live))).transpose()
+        self.data().map(|data| bytes_of(live_files(data)?)).transpose()
     }
 
     /// Has all that memory holds stored. VictoriaLogs does so by itself, and has another path for it.
@@ -185,7 +182,6 @@ impl Server {
         };
         self.wait_until("/ready")?;
         rest(pid)?;
-        self.is_merged = true;
         if let Processes::Cluster(cluster) = &mut self.processes {
             // So that they list the bucket now.
             for querier in &mut cluster.queriers {
@@ -240,7 +236,7 @@ impl Server {
     /// `None` if this server has no such question, or gives no whole answer.
     pub fn ask(&self, question: &Question, corpus: &Corpus) -> Option<Reply> {
         let reply = if self.is_skald() {
-            Reply::of_skald(&self.questions, &question.skald_path(corpus))
+            Reply::of_skald(&self.questions, question, corpus)
         } else {
             Reply::of_victoria_logs(&self.questions, &question.victoria_logs_path(corpus)?)
         };
@@ -257,15 +253,6 @@ impl Drop for Server {
     }
 }
 
-/// The data objects that merging has made in a data directory.
-pub fn merged_objects(data: &Path) -> Vec<PathBuf> {
-    files_below(data).into_iter().filter(|file| is_in(file, "merged")).collect()
-}
-
-fn is_in(file: &Path, folder: &str) -> bool {
-    file.parent().is_some_and(|parent| parent.ends_with(folder))
-}
-
 fn rest(pid: u32) -> Result<(), Box<dyn Error>> {
     let mut cpu = f64::MIN;
     while cpu_seconds(pid)? - cpu > RESTING_CPU_SECONDS {
@@ -273,8 +260,4 @@ fn rest(pid: u32) -> Result<(), Box<dyn Error>> {
         std::thread::sleep(REST);
     }
     Ok(())
-}
-
-pub fn bytes_of(files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<u64> {
-    files.into_iter().map(|file| Ok(file.metadata()?.len())).sum()
 }

@@ -3,7 +3,7 @@
 use super::Trial;
 use super::questions::questions;
 use crate::reply::Reply;
-use crate::server::{bytes_of, merged_objects};
+use crate::stored::{bytes_of, merged_objects};
 use integration_tests::{Client, Fault, FaultProxy, Server, files_below};
 use skald_testkit::S3Server;
 use std::error::Error;
@@ -24,7 +24,7 @@ pub fn measure(trial: &mut Trial<'_>, name: &str, program: &Path, settings: &str
         server.built_at(program).variable("AWS_ACCESS_KEY_ID", S3Server::ACCESS_KEY).variable("AWS_SECRET_ACCESS_KEY", S3Server::SECRET_KEY)
     };
     upload(stopped(&s3.endpoint()), data)?;
-    let stored_bytes = bytes_of(merged_objects(data))? as f64;
+    let stored_bytes = bytes_of(merged_objects(data)?)? as f64;
     let proxy = FaultProxy::start(&s3.endpoint());
     proxy.set(Fault::Far(ROUND_TRIP));
     let take_percent = || 100.0 * proxy.take_exchanges().iter().map(|exchange| exchange.received).sum::<usize>() as f64 / stored_bytes;
@@ -39,7 +39,7 @@ pub fn measure(trial: &mut Trial<'_>, name: &str, program: &Path, settings: &str
         server.restart();
         let before = requests_at_silence(&proxy);
         proxy.take_exchanges();
-        let reply = Reply::of_skald(&Client::without_limit(server.address()), &question.skald_path(&trial.corpus));
+        let reply = Reply::of_skald(&Client::without_limit(server.address()), question, &trial.corpus);
         let reply = reply.inspect_err(|error| eprintln!("{}: {name}: {error}", question.name)).ok();
         let (requests, fetched) = (proxy.requests() - before, take_percent());
         // A server may go on to fill its cache.

@@ -125,7 +125,8 @@ impl Trial<'_> {
             (_, None) => self.faults.push(format!("{source}: {}: no answer", question.name)),
             (Some(Some(first)), Some(reply)) => {
                 let agrees = match (agreement, is_skald) {
-                    (Agreement::All | Agreement::Skald, true) => reply.has_rows_of(first),
+                    (Agreement::All | Agreement::Skald | Agreement::Total, true) => reply.has_rows_of(first),
+                    (Agreement::Total, false) => reply.total() as u64 == first.total() as u64,
                     (Agreement::All, false) | (Agreement::Values, _) => reply.has_values_of(first),
                     (Agreement::Skald, false) | (Agreement::Estimate, _) => true,
                 };

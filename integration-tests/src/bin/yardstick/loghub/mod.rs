@@ -5,7 +5,8 @@ mod questions;
 use super::Args;
 use super::corpus::Corpus;
 use super::reply::{Reply, ask_in_turn};
-use super::server::{Load, Server, merged_objects};
+use super::server::{Load, Server};
+use super::stored::merged_objects;
 use super::{rules, scaling};
 use integration_tests::now_ns;
 use std::error::Error;
@@ -82,7 +83,7 @@ fn merge(server: &mut Server, corpus: &Corpus) -> Result<(), Box<dyn Error>> {
     print!("\n{}, merging: {cpu:.1} CPU seconds per GB of lines, peak RSS {} MiB", server.name, merge.peak_mib);
     if let Some((bytes, data)) = server.stored()?.zip(server.data()) {
         let ratio = corpus.line_bytes as f64 / bytes as f64;
-        print!(", merged into {} objects, bytes of lines ÷ bytes stored {ratio:.2}", merged_objects(data).len());
+        print!(", merged into {} objects, bytes of lines ÷ bytes stored {ratio:.2}", merged_objects(data)?.len());
     }
     println!();
     Ok(())
