@@ -12,7 +12,7 @@ use machine::{Role, Skewed};
 use skald_config::{ByteSize, Config, Limits, Mode};
 use skald_model::seam::{Clock, Seams};
 use skald_model::{DiskId, Timestamp};
-use skald_ring::MemoryRecords;
+use skald_ring::{MemoryRecords, Ring};
 use skald_store::owner::mark;
 use skald_store::{FaultyStore, MemoryStore, ObjectStore};
 use skald_testkit::{InlinePool, SeededRandom, SimClock, SimDisk, SimSpawner};
@@ -112,6 +112,12 @@ impl Cluster {
         let machine = self.machine("first", "", Role::Compactor);
         let seams = machine.seams(self.spawner.clone());
         Ok(mark(self.bucket.clone(), DiskId(1), "first", &seams, |_| {}).await?)
+    }
+
+    /// The ring, for an operator.
+    pub fn open_ring(&self) -> Ring {
+        let machine = self.machine("operator", "", Role::Front);
+        Ring::open(Arc::new(self.records.clone()), machine.seams(self.spawner.clone()))
     }
 
     /// A machine for an ingester in a zone.

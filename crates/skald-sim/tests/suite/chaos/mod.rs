@@ -87,8 +87,10 @@ impl Story {
             let readers = (0..READERS).map(|at| ledger.clone().ask_until_over(at, machines.fronts.clone()));
             let followers = (0..FOLLOWERS).map(|_| ledger.clone().follow_until_over(machines.fronts.clone()));
             let plan = async {
-                Plan::new(&cluster, &machines, &ledger).run().await;
+                let plan = Plan::new(&cluster, &machines, &ledger);
+                plan.run().await;
                 ledger.end();
+                plan.forget_clones().await;
             };
             futures::join!(join_all(clients), join_all(readers), join_all(followers), plan);
             ledger.wait_until_whole(&machines.fronts, HEALS_WITHIN).await;

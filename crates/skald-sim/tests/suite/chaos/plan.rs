@@ -12,6 +12,8 @@ use std::time::Duration;
 const LASTS: Duration = Duration::from_secs(120);
 /// How long a process may take to stop in good order.
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
+/// After this, leases of the dead have ended, and the others have uploaded what a forgotten ingester had.
+const RING_SETTLES: Duration = Duration::from_secs(40);
 
 /// What goes wrong, and when, as the seed has it.
 pub struct Plan<'a> {
@@ -20,11 +22,12 @@ pub struct Plan<'a> {
     pub ledger: &'a Ledger,
     /// Of etcd; at first of a time before the last ingester joined.
     backup: RefCell<Backup>,
+    clones: RefCell<Vec<Arc<Machine>>>,
 }
 
 impl<'a> Plan<'a> {
     pub fn new(cluster: &'a Cluster, machines: &'a Machines, ledger: &'a Ledger) -> Self {
-        Plan { cluster, machines, ledger, backup: RefCell::new(cluster.records.back_up()) }
+        Plan { cluster, machines, ledger, backup: RefCell::new(cluster.records.back_up()), clones: RefCell::default() }
     }
 
     pub fn below(&self, end: u64) -> u64 {
@@ -36,7 +39,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Lets things go wrong for a while, and then makes everything well. Most times entries lose a copy in between.
-    pub async fn run(self) {
+    pub async fn run(&self) {
         if self.below(2) == 0 {
             self.join_unheard().await;
         }
@@ -162,6 +165,26 @@ impl<'a> Plan<'a> {
         self.cluster.sleep(Duration::from_millis(self.below(20_000))).await;
         self.ledger.note(&format!("{} is removed", clone.name));
         self.stop(&clone, false).await;
+        self.clones.borrow_mut().push(clone);
+    }
+
+    /// A clone that took the place of a stopped ingester counts as missing until it is forgotten: twice, if another zone lost a disk too.
+    pub async fn forget_clones(&self) {
+        let clones = self.clones.take();
+        let ring = self.cluster.open_ring();
+        self.cluster.sleep(RING_SETTLES).await;
+        // A ring that etcd has lost is not put back while members of two zones are away.
+        for clone in clones.iter().take_while(|_| ring.view().is_contested) {
+            self.ledger.note(&format!("{} runs once more", clone.name));
+            clone.start();
+            self.cluster.sleep(RING_SETTLES).await;
+            self.stop(clone, false).await;
+        }
+        for clone in clones.iter().chain(&clones) {
+            self.cluster.sleep(RING_SETTLES).await;
+            let outcome = ring.forget(&clone.name).await;
+            self.ledger.note(&format!("{} is forgotten: {outcome:?}", clone.name));
+        }
     }
 
     /// A querier or an ingester runs for a while with a wrong `storage.url`.
