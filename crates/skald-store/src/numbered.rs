@@ -61,8 +61,8 @@ impl<'a> Numbered<'a> {
     }
 
     /// Has [`Numbered::newest`] wait for one of these permits before it fetches a large version.
-    pub(crate) fn limited_by(self, large_reads: Option<&'a Semaphore>) -> Self {
-        Numbered { large_reads, ..self }
+    pub(crate) fn limited_by(self, large_reads: &'a Semaphore) -> Self {
+        Numbered { large_reads: Some(large_reads), ..self }
     }
 
     /// The newest version number, or 0 if there is none.

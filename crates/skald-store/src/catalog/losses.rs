@@ -8,7 +8,7 @@
 
 use super::{Catalog, Table};
 use crate::TableId;
-use crate::hash_chain::{self, ChainError, History, Snapshot};
+use crate::hash_chain::{self, ChainError, Snapshot};
 use crate::manifest::LoadError;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -95,8 +95,7 @@ impl Catalog {
     }
 
     async fn live_in_chain(&self, id: &TableId) -> Result<Vec<String>, ChainError> {
-        let chain = hash_chain::read_limited(self.store.as_ref(), id, Some(&self.long_chains)).await?;
-        Ok(History::of(&chain, &[]).live().cloned().collect())
+        hash_chain::read_live(self.store.as_ref(), id, &self.long_chains).await
     }
 
     /// Confirms a table that was just loaded, if it has all that is `recorded` as live. If that is unknown, the comparison is put off.

@@ -3,11 +3,12 @@
 use super::{Chain, Change, Hash, Head, ObjectRecord, Reason, Step};
 use skald_model::Timestamp;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A table's changes and the resulting state of each object.
 #[derive(Debug, Clone, Default)]
 pub struct History {
-    changes: Vec<Change>,
+    changes: Vec<Arc<Change>>,
     /// The link of the last change, if [`History::follow`] has replayed them.
     head: Option<Head>,
     /// Every object that was ever named.
@@ -34,7 +35,8 @@ impl History {
     /// Replays a chain, then the changes that the newest manifest carries.
     pub fn of(chain: &Chain, carried: &[Change]) -> Self {
         let mut history = History::default();
-        chain.changes().chain(chain.lacks(carried)).for_each(|change| history.replay(change));
+        chain.changes().for_each(|change| history.replay(change));
+        chain.lacks(carried).into_iter().for_each(|change| history.replay(&Arc::new(change.clone())));
         history
     }
 
@@ -83,9 +85,14 @@ impl History {
         self.objects.iter().filter(move |(_, known)| !known.is_live && known.reason == reason).map(|(name, known)| (name, known.since))
     }
 
-    fn replay(&mut self, change: &Change) {
-        change.steps.iter().for_each(|step| self.take(step, Timestamp(change.at)));
+    fn replay(&mut self, change: &Arc<Change>) {
+        self.apply(change);
         self.changes.push(change.clone());
+    }
+
+    /// Updates the objects, without keeping the change for [`History::steps`].
+    pub(super) fn apply(&mut self, change: &Change) {
+        change.steps.iter().for_each(|step| self.take(step, Timestamp(change.at)));
     }
 
     fn take(&mut self, step: &Step, at: Timestamp) {

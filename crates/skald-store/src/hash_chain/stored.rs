@@ -101,19 +101,25 @@ pub fn folder(table: &TableId) -> String {
 /// # Errors
 /// When the store fails, or the chain is damaged.
 pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, ChainError> {
-    read_limited(store, table, None).await
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).newest().await? else { return Ok(Chain::new(table)) };
+    let damaged = |damage| ChainError::Damaged(table.clone(), damage);
+    let chain = Chain::parse(table, &bytes).map_err(damaged)?;
+    check_length(chain.length(), named).map_err(damaged)?;
+    Ok(chain)
 }
 
-/// Like [`read`]. A chain of several MB is fetched only with a permit of `large_reads`.
-pub(crate) async fn read_limited(store: &dyn ObjectStore, table: &TableId, large_reads: Option<&Semaphore>) -> Result<Chain, ChainError> {
-    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(large_reads).newest().await? else {
-        return Ok(Chain::new(table));
-    };
-    match Chain::parse(table, &bytes) {
-        Ok(chain) if chain.length() == named => Ok(chain),
-        Ok(chain) => Err(ChainError::Damaged(table.clone(), ChainDamage::Length { found: chain.length(), named })),
-        Err(damage) => Err(ChainError::Damaged(table.clone(), damage)),
-    }
+/// The names that a table's chain has as live. A chain of several MB is fetched only with a permit of `large_reads`.
+pub(crate) async fn read_live(store: &dyn ObjectStore, table: &TableId, large_reads: &Semaphore) -> Result<Vec<String>, ChainError> {
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(large_reads).newest().await? else { return Ok(Vec::new()) };
+    let damaged = |damage| ChainError::Damaged(table.clone(), damage);
+    let mut history = History::default();
+    let length = Chain::scan(table, &bytes, |change| history.apply(change)).map_err(damaged)?;
+    check_length(length, named).map_err(damaged)?;
+    Ok(history.live().cloned().collect())
+}
+
+fn check_length(found: u64, named: u64) -> Result<(), ChainDamage> {
+    if found == named { Ok(()) } else { Err(ChainDamage::Length { found, named }) }
 }
 
 /// Appends the `changes` that the chain lacks, in order, and returns the chain.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use skald_model::Day;
 use std::collections::HashSet;
 use std::fmt;
+use std::sync::Arc;
 
 const HEADER: &str = "skald chain 1\n";
 
@@ -26,7 +27,7 @@ struct Link {
     /// A link of an earlier day of the tenant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     earlier: Option<Head>,
-    change: Change,
+    change: Arc<Change>,
 }
 
 /// Identifies a link, and through its hash all earlier ones. Written as `<day>:<number>:<hash>`.
@@ -63,31 +64,30 @@ impl Chain {
     /// # Errors
     /// The first problem found.
     pub fn parse(table: &TableId, bytes: &[u8]) -> Result<Self, ChainDamage> {
-        let lines = std::str::from_utf8(bytes).ok().and_then(|text| text.strip_prefix(HEADER)).ok_or(ChainDamage::Header)?;
-        let mut chain = Chain::new(table);
-        for (line, number) in lines.split_inclusive('\n').zip(1..) {
-            let (stored, json) = line.strip_suffix('\n').and_then(|line| line.split_once(' ')).ok_or(ChainDamage::Malformed(number))?;
-            let hash = Hash::of(json.as_bytes());
-            if hash.to_string() != stored {
-                return Err(ChainDamage::Hash(number));
-            }
-            let link: Link = serde_json::from_str(json).map_err(|_| ChainDamage::Malformed(number))?;
-            let follows = link.previous == chain.head() && link.earlier.is_none_or(|earlier| earlier.day < table.day);
-            if !follows || link.table != table.to_string() {
-                return Err(ChainDamage::Order(number));
-            }
-            chain.links.push((hash, link));
-        }
-        chain.text.push_str(lines);
-        Ok(chain)
+        let mut links = Vec::new();
+        let text = parse_links(table, bytes, |hash, link| links.push((hash, link)))?;
+        Ok(Chain { table: table.clone(), text: text.to_owned(), links })
+    }
+
+    /// Checks `bytes` like [`Chain::parse`], but holds only one change at a time. Returns their number.
+    pub(super) fn scan(table: &TableId, bytes: &[u8], mut visit: impl FnMut(&Change)) -> Result<u64, ChainDamage> {
+        let mut length = 0;
+        parse_links(table, bytes, |_, link| {
+            visit(&link.change);
+            length += 1;
+        })?;
+        Ok(length)
     }
 
     /// Adds a link, which may name the head of an `earlier` day.
     pub fn push(&mut self, change: Change, earlier: Option<Head>) {
-        let link = Link { table: self.table.to_string(), previous: self.head(), earlier, change };
+        let link = Link { table: self.table.to_string(), previous: self.head(), earlier, change: Arc::new(change) };
         let json = serde_json::to_string(&link).expect("texts and numbers are JSON");
         let hash = Hash::of(json.as_bytes());
-        self.text.push_str(&format!("{hash} {json}\n"));
+        let line = format!("{hash} {json}\n");
+        // Doubling would waste many MB, and every link is followed by a put of the whole text anyway.
+        self.text.reserve_exact(line.len());
+        self.text.push_str(&line);
         self.links.push((hash, link));
     }
 
@@ -115,7 +115,7 @@ impl Chain {
         head.number.checked_sub(1).and_then(|at| self.links.get(at)).is_some_and(|(hash, _)| *hash == head.hash)
     }
 
-    pub(super) fn changes(&self) -> impl Iterator<Item = &Change> {
+    pub(super) fn changes(&self) -> impl Iterator<Item = &Arc<Change>> {
         self.links.iter().map(|(_, link)| &link.change)
     }
 
@@ -124,6 +124,28 @@ impl Chain {
         let known: HashSet<&str> = self.changes().map(|change| change.id.as_str()).collect();
         changes.iter().filter(|change| !known.contains(change.id.as_str())).collect()
     }
+}
+
+/// Visits each link once it is checked. Returns `bytes` as text.
+fn parse_links<'a>(table: &TableId, bytes: &'a [u8], mut visit: impl FnMut(Hash, Link)) -> Result<&'a str, ChainDamage> {
+    let text = std::str::from_utf8(bytes).map_err(|_| ChainDamage::Header)?;
+    let lines = text.strip_prefix(HEADER).ok_or(ChainDamage::Header)?;
+    let mut head = None;
+    for (line, number) in lines.split_inclusive('\n').zip(1..) {
+        let (stored, json) = line.strip_suffix('\n').and_then(|line| line.split_once(' ')).ok_or(ChainDamage::Malformed(number))?;
+        let hash = Hash::of(json.as_bytes());
+        if hash.to_string() != stored {
+            return Err(ChainDamage::Hash(number));
+        }
+        let link: Link = serde_json::from_str(json).map_err(|_| ChainDamage::Malformed(number))?;
+        let follows = link.previous == head && link.earlier.is_none_or(|earlier| earlier.day < table.day);
+        if !follows || link.table != table.to_string() {
+            return Err(ChainDamage::Order(number));
+        }
+        head = Some(Head { day: table.day, number, hash });
+        visit(hash, link);
+    }
+    Ok(text)
 }
 
 impl fmt::Display for Head {
