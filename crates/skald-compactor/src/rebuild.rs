@@ -147,7 +147,7 @@ impl Inspector {
         let is_incoming = |object: &&Arc<DataObject>| matches!(object.name.origin, Origin::Incoming { .. });
         let mut content = Content {
             objects: named.collect(),
-            absorbed: found.replaced.iter().filter(is_incoming).map(path).collect(),
+            absorbed: found.replaced.iter().filter(is_incoming).map(|object| object.name.clone()).collect(),
             rows: found.live.iter().filter_map(|object| Some((object.path.clone(), object.rows()?))).collect(),
             changes: found.changes,
             ..Content::default()

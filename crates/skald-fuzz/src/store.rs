@@ -110,7 +110,8 @@ fn manifest() -> Manifest {
     let content = Content {
         objects: vec![file(flushed), file("merged/00000000000000000000000000000002-default"), file(joined)],
         index: vec![file("index/00000000000000000000000000000003")],
-        absorbed: vec![name("incoming/00000000000000000000000000000007-0000000004-0-default")],
+        absorbed: std::iter::once(name("incoming/00000000000000000000000000000007-0000000004-0-default").parse().expect("a name"))
+            .collect(),
         removed: Vec::new(),
         changes: vec![change()],
         merged: [(name(flushed), vec![skald_model::TimeRange::new(Timestamp(0), Timestamp(3))])].into(),

@@ -90,7 +90,7 @@ fn row(view: &View, tenants: usize) -> String {
 fn manifest(tenant: &TenantId, holders: &BTreeSet<DiskId>, flushes: u64, merged: u64) -> usize {
     let table = TableId { tenant: tenant.clone(), day: Day(20_000) };
     let name = |disk: DiskId, flush: u64| {
-        ObjectName::incoming(table.clone(), disk, GenerationPart { generation: Generation(flush), part: 0 }, "default").to_string()
+        ObjectName::incoming(table.clone(), disk, GenerationPart { generation: Generation(flush), part: 0 }, "default")
     };
     let absorbed = holders.iter().flat_map(|disk| (0..flushes).map(move |flush| (*disk, flush))).map(|(disk, flush)| name(disk, flush));
     let objects = (0..merged).map(|number| NamedFile { name: format!("{table}/merged/{number:032x}"), size: MERGED as u64 }).collect();

@@ -131,13 +131,7 @@ impl fmt::Display for ObjectName {
 }
 
 /// Writes the end of an incoming object's name.
-pub(crate) fn write_after_disk(
-    out: &mut impl fmt::Write,
-    first: GenerationPart,
-    last: GenerationPart,
-    class: &str,
-    attempt: u32,
-) -> fmt::Result {
+fn write_after_disk(out: &mut impl fmt::Write, first: GenerationPart, last: GenerationPart, class: &str, attempt: u32) -> fmt::Result {
     write!(out, "-{}-{}", first.generation, first.part)?;
     if last != first {
         write!(out, "+{}-{}", last.generation, last.part)?;

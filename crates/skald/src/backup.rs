@@ -13,7 +13,7 @@ use skald_runtime::{StdDisk, chain};
 use skald_store::TableFile;
 use skald_store::hash_chain::FOLDER as CHAINS;
 use skald_store::manifest::{Content, Manifest};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -259,9 +259,8 @@ impl Copier<'_> {
             }
             // A damaged manifest is copied as is and otherwise ignored; `skald fsck` reports it.
             if let Some(content) = self.content(&name, &to.join(&name))? {
-                let absorbed: HashSet<&String> = content.absorbed.iter().collect();
                 names.retain(|name| {
-                    matches!(name.parse(), Ok(TableFile::Object(object)) if object.is_incoming()) && !absorbed.contains(name)
+                    matches!(name.parse(), Ok(TableFile::Object(object)) if object.is_incoming() && !content.absorbed.contains(&object))
                 });
                 names.extend(content.objects.into_iter().chain(content.index).map(|file| file.name));
             }

@@ -188,7 +188,7 @@ impl Catalog {
         for (name, meta) in listing.incoming.into_iter().filter(|(_, meta)| !known.contains(&meta.name) && !retired.contains(&meta.name)) {
             // Uploads start after the first listing and update the table themselves. A later listing may catch one halfway.
             let is_own_upload = !is_first && name.disk().is_some_and(|disk| self.mode.uploads(disk));
-            if slot.absorbs(&meta.name) {
+            if slot.absorbs(&name) {
                 slot.files.others.insert(meta.name);
             } else if !is_own_upload {
                 found.push(self.count_in(name, meta.size));

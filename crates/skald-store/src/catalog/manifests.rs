@@ -152,7 +152,6 @@ impl Catalog {
         let table = Arc::make_mut(&mut slot.table);
         table.problem = None;
         table.index = content.index.last().map(|file| self.table_index(file));
-        let absorbed: HashSet<&str> = content.absorbed.iter().map(String::as_str).collect();
         let places = content.objects.iter().enumerate().map(|(place, file)| (file.name.as_str(), place));
         let places: HashMap<&str, usize> = places.collect();
         let mut missing: HashSet<&str> = places.keys().copied().collect();
@@ -160,7 +159,7 @@ impl Catalog {
         table.objects.retain(|object| {
             let is_named = missing.remove(object.path.as_str());
             object.set_named(is_named);
-            let is_live = is_named || (object.name.is_incoming() && !absorbed.contains(object.path.as_str()));
+            let is_live = is_named || (object.name.is_incoming() && !content.absorbed.contains(&object.name));
             if !is_live {
                 gone.push(object.clone());
             }
@@ -170,7 +169,7 @@ impl Catalog {
         let beside = content.objects.iter().filter(|file| missing.contains(file.name.as_str()));
         let beside = beside.filter_map(|file| Some((file.name.parse::<ObjectName>().ok()?, file.size)));
         // Skip objects that were joined during upload. The manifest named them back when the local folder was the store.
-        let beside = beside.filter(|(name, _)| !table.objects.iter().any(|joined| covers(&joined.name, name)));
+        let beside = beside.filter(|(name, _)| !name.is_incoming() || !table.objects.iter().any(|joined| covers(&joined.name, name)));
         let merged = beside.map(|(name, size)| object(name, size));
         let merged: Vec<_> = merged.inspect(|object| object.set_named(true)).collect();
         table.objects.extend(merged);
@@ -178,7 +177,7 @@ impl Catalog {
             content.rows.get(&object.path).iter().for_each(|rows| object.set_rows(**rows));
         }
         // Objects newer than the manifest sort after those it names.
-        table.objects.sort_by_key(|object| places.get(object.path.as_str()).copied().unwrap_or(usize::MAX));
+        table.objects.sort_by_cached_key(|object| places.get(object.path.as_str()).copied().unwrap_or(usize::MAX));
         slot.files.others.extend(gone.iter().map(|object| object.path.clone()));
         gone
     }

@@ -1,6 +1,5 @@
 //! Which data objects are live, and their footers.
 
-mod absorbed;
 mod bucket;
 mod caches;
 mod flushed;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use skald_block::EncodedObject;
 use skald_model::seam::Random;
 use skald_model::{DiskId, ErrorKind};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,15 +127,15 @@ impl Catalog {
         let effect = MergeEffect::new(&self.change_slot(id, |slot| slot.table.clone()), self.merged_times(id), merges)?;
         let (current, objects) = self.change_slot(id, |slot| self.next_objects(slot, table.manifest, &effect, considered))?;
         let used_up = effect.used_up.iter().flat_map(|(_, objects)| objects);
-        let mut absorbed = BTreeSet::from_iter(current.absorbed.names());
-        absorbed.extend(used_up.filter(|source| source.name.is_incoming()).map(|source| source.path.clone()));
+        let mut absorbed = current.absorbed;
+        absorbed.extend(used_up.filter(|source| source.name.is_incoming()).map(|source| source.name.clone()));
         // A table with no objects left counts as removed and has no index.
         let file = (merges.is_empty() || !objects.is_empty()).then_some(file);
         let content = Content {
             objects: objects.iter().map(|object| NamedFile { name: object.path.clone(), size: object.size }).collect(),
             index: file.iter().cloned().collect(),
             changes: self.changes_with(current.changes, effect.steps(), by),
-            absorbed: absorbed.into_iter().collect(),
+            absorbed,
             rows: objects.iter().filter_map(|object| Some((object.path.clone(), object.rows()?))).collect(),
             merged: effect.merged.clone(),
             ..Content::default()

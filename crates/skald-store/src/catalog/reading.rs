@@ -6,8 +6,8 @@
 use super::losses::ChainCheck;
 use super::manifests::RETRY_PAUSE;
 use super::mode::Mode;
-use super::slot::Slot;
-use super::swap::covers;
+use super::slot::{ListingAge, Slot};
+use super::swap::covers_any;
 use super::{CacheSizes, Catalog, DataObject, Metrics, ReadError, Table};
 use crate::hash_chain::chained_days;
 use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
@@ -27,6 +27,8 @@ use tracing::{debug, warn};
 
 /// Maximum age of a reused listing. Objects merged or removed since then stay in the store far longer.
 const SERVES: Duration = Duration::from_secs(3600);
+/// A table is forgotten so long after its listing has expired. A daily report still finds its cached results.
+const IDLE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Maximum cached listings.
 const LISTINGS_MAX: usize = 100_000;
 /// Maximum days to list individually. For longer ranges, the tenant's folder is listed to find which days exist.
@@ -53,6 +55,8 @@ impl ReportedObjects {
 pub(super) struct ReaderState {
     queued: ReadQueued,
     listings: Mutex<HashMap<Scope, Arc<AsyncMutex<LastListing>>>>,
+    /// When to look for idle tables again, by the monotonic clock.
+    next_eviction: Mutex<Duration>,
 }
 
 /// What a listing covers.
@@ -75,7 +79,7 @@ struct LastListing {
 impl Catalog {
     /// A catalogue of tables that other processes write, listed on demand. Readers call [`Catalog::tables_beside`].
     pub fn reading(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, queued: ReadQueued) -> Self {
-        let reading = ReaderState { queued, listings: Mutex::default() };
+        let reading = ReaderState { queued, listings: Mutex::default(), next_eviction: Mutex::default() };
         Catalog::empty(store, clock, sizes, metrics, Mode::Querier(reading))
     }
 
@@ -155,6 +159,7 @@ impl Catalog {
         last: Day,
         oldest: Duration,
     ) -> BTreeMap<Day, Arc<LoadError>> {
+        self.evict_idle_tables(reading);
         let mut days: BTreeSet<Day> = (first.0..=last.0).map(Day).take(DAYS_MAX + 1).collect();
         if days.len() > DAYS_MAX {
             let found = match self.list_once(reading, Scope::Tenant(tenant.clone()), oldest).await {
@@ -168,6 +173,23 @@ impl Catalog {
             Some((day, self.list_once(reading, Scope::Day(id), oldest).await.err()?))
         };
         join_all(days.into_iter().map(list)).await.into_iter().flatten().collect()
+    }
+
+    /// Nothing else would free the days that nobody asks about any more, such as those that retention has deleted.
+    fn evict_idle_tables(&self, reading: &ReaderState) {
+        let now = self.clock.monotonic();
+        let mut due = reading.next_eviction.lock();
+        if now < *due {
+            return;
+        }
+        *due = now + SERVES;
+        let is_idle = |_: &Day, slot: &mut Slot| matches!(slot.listed, ListingAge::Until(expiry) if expiry + IDLE_MAX < now);
+        let mut idle = Vec::new();
+        self.live.write().retain(|_, days| {
+            idle.extend(days.extract_if(.., is_idle));
+            !days.is_empty()
+        });
+        idle.iter().for_each(|(_, slot)| self.count_out(&slot.table.objects));
     }
 
     /// Lists a scope, unless it was listed since `oldest` or failed a moment ago. Concurrent callers wait for a single listing.
@@ -239,7 +261,9 @@ impl Catalog {
     }
 
     /// Replaces a table with its listing. Known objects keep their identity, so their cache entries stay valid.
-    fn install(&self, id: &TableId, listing: Listing, manifest: Option<&Manifest>) {
+    fn install(&self, id: &TableId, mut listing: Listing, manifest: Option<&Manifest>) {
+        listing.incoming.retain(|(name, _)| !manifest.is_some_and(|manifest| manifest.content.absorbed.contains(name)));
+        let listed = ListingAge::Until(self.clock.monotonic() + SERVES);
         let (before, after) = self.change_slot(id, |slot| {
             let before = std::mem::take(&mut Arc::make_mut(&mut slot.table).objects);
             let known = before.iter().cloned().chain(std::mem::take(&mut slot.reported).into_values());
@@ -249,8 +273,10 @@ impl Catalog {
                 None => Arc::new(DataObject::new(self.next_id(), name, size)),
             };
             let turn = slot.turn.clone();
-            *slot = Slot { turn, ..Slot::listed(id.clone(), listing, object) };
+            *slot = Slot { listed, turn, ..Slot::listed(id.clone(), listing, object) };
             self.follow_in(slot, manifest, object);
+            // Only a process that deletes files needs their names.
+            slot.files.others.clear();
             slot.table.objects.iter().for_each(|object| object.is_queued.store(false, Ordering::Relaxed));
             (before, slot.table.objects.clone())
         });
@@ -268,7 +294,7 @@ impl Catalog {
             let mut beside = Vec::new();
             for (name, size, is_stored) in reported {
                 let path = name.to_string();
-                if live.contains(path.as_str()) || slot.absorbs(&path) {
+                if live.contains(path.as_str()) || slot.absorbs(name) {
                     continue;
                 }
                 let known = slot.reported.get(&path).cloned();
@@ -284,7 +310,9 @@ impl Catalog {
         }
         // Objects reported as queued may have been joined and uploaded before the listing.
         let mut joined: HashSet<String> = HashSet::new();
-        for object in table.objects.iter().filter(|stored| beside.iter().any(|queued| covers(&stored.name, &queued.name))) {
+        let mut names: Vec<&ObjectName> = beside.iter().map(|object| &object.name).collect();
+        names.sort_unstable();
+        for object in table.objects.iter().filter(|stored| covers_any(&stored.name, &names)) {
             if let Ok(footer) = self.load_footer(object).await {
                 joined.extend(footer.info.replaces);
             }

@@ -3,11 +3,11 @@
 use super::slot::{ListingAge, ManifestState, Slot, stored_files};
 use super::{Catalog, DataObject, Publisher, TableError};
 use crate::hash_chain::{ObjectRecord, Reason, Step};
-use crate::manifest::{self, Content, GRACE, KeptManifests, LoadError, Manifest};
+use crate::manifest::{self, AbsorbedNames, Content, GRACE, KeptManifests, LoadError, Manifest};
 use crate::{ManifestName, StoreError, TableFile, TableId};
 use skald_model::seam::Random;
 use skald_model::{Day, TenantId, Timestamp};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -46,16 +46,17 @@ impl Catalog {
             let objects = slot.table.objects.clone();
             // Objects absorbed by the newest manifest may still exist; those are in `files.others`.
             let left = objects.iter().map(|object| &object.path).chain(&slot.files.others).filter(|path| path.contains("/incoming/"));
-            let mut absorbed: BTreeSet<String> = left.cloned().collect();
-            if let ManifestState::Known(current) = &slot.manifest {
+            let mut absorbed = match &slot.manifest {
                 // Readers may still hold objects from an earlier removal.
-                absorbed.extend(current.absorbed.names());
-            }
+                ManifestState::Known(current) => current.absorbed.clone(),
+                ManifestState::Unread(_) | ManifestState::Failed(_) => AbsorbedNames::default(),
+            };
+            absorbed.extend(left.filter_map(|path| path.parse().ok()));
             // Without a readable manifest, any merged object may be live.
             let merged = slot.files.others.iter().filter(|path| slot.table.problem.is_some() && path.contains("/merged/"));
             let removed = objects.iter().map(|object| &object.path).chain(merged).map(|path| ObjectRecord::named(path)).collect();
             let changes = self.changes_with(slot.carried(), vec![Step::new(Reason::Retention, removed, Vec::new())], by);
-            let content = Content { absorbed: absorbed.into_iter().collect(), changes, ..Content::default() };
+            let content = Content { absorbed, changes, ..Content::default() };
             (slot.files.newest(), content, objects)
         });
         if objects.is_empty() && !self.has_problem(&id) {
@@ -239,8 +240,8 @@ impl Catalog {
             let live: HashSet<&str> = slot.table.objects.iter().map(|object| object.path.as_str()).collect();
             garbage.retain(|name| !live.contains(name.as_str()));
             if let ManifestState::Known(current) = &slot.manifest {
-                let is_left = |name: &str| current.absorbed.contains(name) && !live.contains(name);
-                slot.files.others.extend(listing.incoming.iter().map(|(_, meta)| &meta.name).filter(|name| is_left(name)).cloned());
+                let absorbed = listing.incoming.iter().filter(|(name, _)| current.absorbed.contains(name));
+                slot.files.others.extend(absorbed.map(|(_, meta)| &meta.name).filter(|path| !live.contains(path.as_str())).cloned());
             }
         });
         let is_unnamed = |name: &String| name.contains("/index/") || name.contains("/merged/");

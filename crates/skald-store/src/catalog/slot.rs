@@ -1,9 +1,8 @@
 //! The catalogue's state for one table.
 
-use super::absorbed::AbsorbedNames;
 use super::{DataObject, Table};
 use crate::hash_chain::Change;
-use crate::manifest::{Listing, Manifest, MergedTimes};
+use crate::manifest::{AbsorbedNames, Listing, Manifest, MergedTimes};
 use crate::{ObjectName, TableId};
 use skald_model::Timestamp;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -133,7 +132,7 @@ impl Slot {
     /// Notes the newest manifest, if there is one.
     pub(super) fn know(&mut self, newest: Option<&Manifest>) {
         Arc::make_mut(&mut self.table).manifest = newest.map_or(0, |manifest| manifest.number);
-        let absorbed = newest.map(|manifest| AbsorbedNames::new(&manifest.content.absorbed)).unwrap_or_default();
+        let absorbed = newest.map(|manifest| manifest.content.absorbed.clone()).unwrap_or_default();
         let merged = newest.map(|manifest| manifest.content.merged.clone()).unwrap_or_default();
         let changes = newest.iter().flat_map(|manifest| &manifest.content.changes).cloned().collect();
         self.manifest = ManifestState::Known(InheritedState { absorbed, merged, changes });
@@ -148,8 +147,8 @@ impl Slot {
     }
 
     /// Whether the newest manifest is known to absorb this name.
-    pub(super) fn absorbs(&self, path: &str) -> bool {
-        matches!(&self.manifest, ManifestState::Known(current) if current.absorbed.contains(path))
+    pub(super) fn absorbs(&self, name: &ObjectName) -> bool {
+        matches!(&self.manifest, ManifestState::Known(current) if current.absorbed.contains(name))
     }
 
     /// Makes a new object live.

@@ -31,7 +31,7 @@ impl Catalog {
 
     /// Whether the newest known manifest marks this name as not live.
     pub(crate) fn is_absorbed(&self, name: &ObjectName) -> bool {
-        self.with_slot(&name.table, |slot| slot.absorbs(&name.to_string())).unwrap_or_default()
+        self.with_slot(&name.table, |slot| slot.absorbs(name)).unwrap_or_default()
     }
 
     pub(super) fn with_slot<T>(&self, id: &TableId, read: impl FnOnce(&Slot) -> T) -> Option<T> {
@@ -79,4 +79,13 @@ pub(crate) fn covers(joined: &ObjectName, name: &ObjectName) -> bool {
         return false;
     };
     joined.table == name.table && joined.class == name.class && joined != name && disk == of && first <= from && to <= last
+}
+
+/// Whether `joined` [`covers`] any of the `sorted` names of its table.
+pub(super) fn covers_any(joined: &ObjectName, sorted: &[&ObjectName]) -> bool {
+    let Origin::Incoming { disk, first, last, .. } = joined.origin else { return false };
+    let lowest = Origin::Incoming { disk, first, last: first, attempt: 0 };
+    let highest = Origin::Incoming { disk, first: last, last, attempt: u32::MAX };
+    let start = sorted.partition_point(|name| name.origin < lowest);
+    sorted[start..].iter().take_while(|name| name.origin <= highest).any(|name| covers(joined, name))
 }

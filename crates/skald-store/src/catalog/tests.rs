@@ -226,7 +226,7 @@ fn merged_objects_live_by_the_manifest_and_absorbed_ones_do_not() {
     let merged = ObjectName { origin: Origin::Merged { id: 5 }, ..name("t", 0) };
     block_on(world.memory.put(&merged.to_string(), object("t", 9).bytes)).expect("in memory");
     let file = |name: &ObjectName| manifest::NamedFile { name: name.to_string(), size: 1 };
-    let absorbed = vec![name("t", 0).to_string()];
+    let absorbed = manifest::AbsorbedNames::from_iter([name("t", 0)]);
     let content = manifest::Content { objects: vec![file(&merged)], absorbed, ..Default::default() };
     let writer = manifest::Writer { disk: DiskId(7), put: 1 };
     block_on(manifest::publish(world.memory.as_ref(), &table("t"), 0, content, writer)).expect("the first");

@@ -1,6 +1,6 @@
 //! Decides which of a table's files can be deleted.
 
-use super::{Content, Listing, LoadError, Manifest, read_manifest};
+use super::{AbsorbedNames, Content, Listing, LoadError, Manifest, read_manifest};
 use crate::{ObjectStore, StoreError, TableId};
 use bytes::Bytes;
 use skald_model::Timestamp;
@@ -33,8 +33,8 @@ pub struct KeptManifests {
     pub newest: Option<Manifest>,
     /// The files that any of them names.
     named: HashSet<String>,
-    /// The listed objects that all of them absorb, sorted.
-    absorbed: Vec<String>,
+    /// The objects that all of them absorb.
+    absorbed: AbsorbedNames,
 }
 
 impl KeptManifests {
@@ -50,25 +50,15 @@ impl KeptManifests {
             all.numbers.push(number);
             all.named.extend(objects.iter().chain(index).map(|file| file.name.clone()));
             if all.newest.is_none() {
-                all.absorbed = listing.incoming.iter().map(|(_, meta)| meta.name.clone()).collect();
-                all.absorbed.sort_unstable();
+                all.absorbed = absorbed.clone();
             }
-            keep_common(&mut all.absorbed, absorbed);
+            all.absorbed.intersect(absorbed);
             if all.newest.get_or_insert(manifest).removes_all() {
                 break;
             }
         }
         Ok(all)
     }
-}
-
-/// Keeps the `names` that are among `others`. Both are sorted.
-fn keep_common(names: &mut Vec<String>, others: &[String]) {
-    let mut others = others.iter().peekable();
-    names.retain(|name| {
-        while others.next_if(|other| *other < name).is_some() {}
-        others.peek().is_some_and(|other| *other == name)
-    });
 }
 
 /// The table's deletable files, in a safe deletion order: manifests last, oldest first. `now` is the store's time, see [`store_now`].
@@ -87,10 +77,10 @@ pub fn garbage(listing: &Listing, kept: &KeptManifests, now: Timestamp, delay: D
     if removal.is_some() && !is_due {
         return Vec::new();
     }
-    let is_absorbed = |name: &String| is_due && !kept.named.contains(name) && kept.absorbed.binary_search(name).is_ok();
     let by_name = listing.merged.iter().map(|(_, meta)| meta).chain(&listing.index);
     let abandoned = by_name.filter(|meta| !kept.named.contains(meta.name.as_str()) && meta.modified.plus(ABANDONED_AFTER) <= now);
-    let absorbed = listing.incoming.iter().map(|(_, meta)| meta).filter(|meta| is_absorbed(&meta.name));
+    let absorbed = listing.incoming.iter().filter(|(name, _)| is_due && kept.absorbed.contains(name));
+    let absorbed = absorbed.map(|(_, meta)| meta).filter(|meta| !kept.named.contains(&meta.name));
     let is_kept = |number: &u64| kept.numbers.contains(number);
     let outdated = listing.manifests.iter().filter(|(number, _)| !is_kept(number)).map(|(_, meta)| meta);
     let mut garbage: Vec<String> = absorbed.chain(abandoned).chain(outdated).map(|meta| meta.name.clone()).collect();

@@ -5,7 +5,7 @@ use super::{Content, Manifest, ManifestError, NamedFile};
 use crate::hash_chain::{self, ChainError, History};
 use crate::{ManifestName, ObjectMeta, ObjectName, ObjectStore, Origin, StoreError, TableFile, TableId};
 use skald_model::ErrorKind;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 /// Maximum listings when the newest manifest vanishes before it is read. Each retry implies that a whole grace period has passed.
 pub(crate) const LISTINGS_MAX: u32 = 5;
@@ -145,14 +145,13 @@ impl TableFiles {
 
 /// `(incoming − absorbed − objects) ∪ objects`, incoming ones first.
 pub(crate) fn live(incoming: impl Iterator<Item = (ObjectName, u64)>, content: &Content) -> Vec<(ObjectName, u64)> {
-    let absorbed: HashSet<&str> = content.absorbed.iter().map(String::as_str).collect();
     let mut named: HashMap<&str, &NamedFile> = content.objects.iter().map(|file| (file.name.as_str(), file)).collect();
     let mut live = Vec::new();
     for (name, size) in incoming {
         let path = name.to_string();
         match named.remove(path.as_str()) {
             Some(file) => live.push((name, file.size)),
-            None if absorbed.contains(path.as_str()) => {}
+            None if content.absorbed.contains(&name) => {}
             None => live.push((name, size)),
         }
     }

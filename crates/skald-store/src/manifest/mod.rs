@@ -18,6 +18,7 @@ mod text;
 #[cfg(test)]
 mod tests;
 
+pub use absorbed::AbsorbedNames;
 pub use garbage::{ABANDONED_AFTER, GRACE, KeptManifests, garbage, kept, store_now};
 pub(crate) use load::LISTINGS_MAX;
 pub use load::{Listing, LoadError, TableFiles, list_table, load_table, read_manifest};
@@ -56,7 +57,7 @@ pub struct Content {
     /// Live index files.
     pub index: Vec<NamedFile>,
     /// Incoming objects that are no longer live, whether or not they still exist.
-    pub absorbed: Vec<String>,
+    pub absorbed: AbsorbedNames,
     /// Names that version 1 manifests listed as removed. No longer written.
     pub removed: Vec<String>,
     /// Row summaries of live objects, by name. May be incomplete.

@@ -46,8 +46,12 @@ fn named(names: &[String]) -> Vec<NamedFile> {
     names.iter().map(|name| NamedFile { name: name.clone(), size: 3 }).collect()
 }
 
+fn parsed(names: &[String]) -> AbsorbedNames {
+    names.iter().map(|name| name.parse().expect("a name")).collect()
+}
+
 fn content(objects: &[String], absorbed: &[String]) -> Content {
-    Content { objects: named(objects), absorbed: absorbed.to_vec(), ..Content::default() }
+    Content { objects: named(objects), absorbed: parsed(absorbed), ..Content::default() }
 }
 
 fn writer(put: u128) -> Writer {

@@ -1,6 +1,6 @@
 //! A manifest as bytes: a line with a checksum, then JSON.
 
-use super::absorbed::{Absorbed, group};
+use super::absorbed::{Absorbed, AbsorbedNames};
 use super::{Content, Manifest, NamedFile, RowSummary, Writer};
 use crate::hash_chain::Change;
 use crate::{TableFile, TableId};
@@ -14,7 +14,7 @@ const VERSION: u32 = 2;
 const MAGIC: &str = "skald manifest ";
 /// Largest manifest: about half a million objects.
 pub(super) const BYTES_MAX: u64 = 64 << 20;
-/// Maximum absorbed objects. Their names take many times more memory than their encoding.
+/// Maximum absorbed objects. They can take many times more memory than their encoding.
 const ABSORBED_MAX: usize = 1 << 20;
 
 /// Why a manifest is invalid.
@@ -129,10 +129,10 @@ impl Manifest {
             };
             files.iter().map(text).collect()
         };
-        let names = |names: &[String]| names.iter().map(|name| short(name)).collect::<Result<Vec<_>, _>>();
         if self.content.absorbed.len() > ABSORBED_MAX {
             return Err(ManifestError::TooManyAbsorbed(self.content.absorbed.len()));
         }
+        let foreign = || ManifestError::Malformed(format!("an absorbed object is not of table '{table}'"));
         let text = Text {
             number: self.number,
             previous: self.previous,
@@ -140,7 +140,7 @@ impl Manifest {
             put: format!("{:032x}", self.writer.put),
             objects: files(&self.content.objects)?,
             index: files(&self.content.index)?,
-            absorbed: group(table, names(&self.content.absorbed)?),
+            absorbed: self.content.absorbed.encode(table).ok_or_else(foreign)?,
             removed: Vec::new(),
             changes: self.content.changes.clone(),
         };
@@ -190,12 +190,8 @@ impl Manifest {
         if absorbed_len > ABSORBED_MAX {
             return Err(ManifestError::TooManyAbsorbed(absorbed_len));
         }
-        let mut absorbed = Vec::with_capacity(absorbed_len);
-        for part in text.absorbed {
-            let of_part = part.names(table).ok_or_else(|| ManifestError::Malformed("an absorbed object has no name".to_owned()))?;
-            absorbed.extend(of_part);
-        }
-        absorbed.sort_unstable();
+        let nameless = || ManifestError::Malformed("an absorbed object has no name".to_owned());
+        let absorbed = AbsorbedNames::decode(table, &text.absorbed).ok_or_else(nameless)?;
         let content = Content {
             objects: files(text.objects, false)?,
             index: files(text.index, true)?,

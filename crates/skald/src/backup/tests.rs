@@ -52,7 +52,11 @@ fn publish(disk: &SimDisk, number: u64, named: &str, absorbed: &[String]) {
     let Ok(TableFile::Manifest(of)) = name.parse() else { panic!("a manifest's name") };
     let whole = |name: &str| format!("{}/{name}", of.table);
     let objects = vec![NamedFile { name: whole(named), size: 6 }];
-    let content = Content { objects, absorbed: absorbed.iter().map(|name| whole(name)).collect(), ..Content::default() };
+    let content = Content {
+        objects,
+        absorbed: absorbed.iter().map(|name| whole(name).parse().expect("an object's name")).collect(),
+        ..Content::default()
+    };
     let writer = Writer { disk: skald_model::DiskId(1), put: 1 };
     let manifest = Manifest { number, previous: number - 1, writer, content }.encode(&of.table).expect("it is small");
     disk.plant(&Path::new("/data/objects").join(name), &manifest);

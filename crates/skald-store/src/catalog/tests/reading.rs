@@ -51,6 +51,20 @@ fn a_table_is_listed_when_it_is_asked_for_and_again_once_ingesters_do_not_tell_o
 }
 
 #[test]
+fn a_table_that_is_not_asked_for_is_forgotten_after_a_day_and_listed_when_it_is() {
+    let world = World::new();
+    let reader = reader(&world, &Arc::default());
+    world.flush(&world.open(), "t", 1..3);
+    for (hours, kept) in [(24, 2), (24, 2), (26, 0)] {
+        assert_eq!(names(&reader, &reported(&[], 7200)).len(), 2);
+        world.clock.advance(Duration::from_secs(hours * 3600));
+        block_on(reader.known_objects(&tenant("other"), DAY.range()));
+        assert_eq!((reader.object_ids().len(), reader.metrics.objects.get()), (kept, kept as i64));
+    }
+    assert_eq!(names(&reader, &reported(&[], 7200)).len(), 2);
+}
+
+#[test]
 fn what_waits_on_an_ingester_is_read_from_it_and_then_from_the_store() {
     let (world, queue) = (World::new(), Arc::new(MemoryStore::new()));
     let reader = reader(&world, &queue);

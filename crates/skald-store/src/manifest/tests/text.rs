@@ -10,7 +10,7 @@ fn full() -> Manifest {
         changes: Vec::new(),
         objects: named(&[incoming(1), merged(2)]),
         index: named(&[index(3)]),
-        absorbed: vec![incoming(4), joined, merged(5)],
+        absorbed: parsed(&[incoming(4), joined, merged(5)]),
         removed: Vec::new(),
         merged: BTreeMap::new(),
         rows: BTreeMap::from([(merged(2), rows)]),
@@ -55,7 +55,7 @@ fn version_1_is_read_as_ever() {
          \"index/00000000000000000000000000000003\",\"size\":3}],\"absorbed\":\
          [\"incoming/00000000000000000000000000000007-0000000004-0-default\"],\"removed\":\
          [\"merged/00000000000000000000000000000005-default\"]}\n";
-    let content = Content { absorbed: vec![incoming(4)], removed: vec![merged(5)], rows: BTreeMap::new(), ..full().content };
+    let content = Content { absorbed: parsed(&[incoming(4)]), removed: vec![merged(5)], rows: BTreeMap::new(), ..full().content };
     assert_eq!(Manifest::parse(&table(), 8, text.as_bytes()), Ok(Manifest { content, ..full() }));
 }
 
@@ -88,8 +88,7 @@ fn a_day_of_300_disks_takes_less_than_a_megabyte() {
     let bytes = manifest.encode(&table()).expect("it is small");
     assert!(bytes.len() < 1_000_000, "{} bytes", bytes.len());
     let read = Manifest::parse(&table(), 8, &bytes).expect("just written").content.absorbed;
-    absorbed.sort();
-    assert!(read == absorbed && !read.contains(&late));
+    assert!(read == parsed(&absorbed) && read.len() == absorbed.len() && !read.contains(&late.parse().expect("a name")));
 }
 
 #[test]
