@@ -170,8 +170,8 @@ BREAKS = [
     Break(
         "queued objects are read from their ingester",
         "crates/skald-store/src/catalog/reading.rs",
-        "if live.contains(path.as_str()) || slot.absorbs(&path) {",
-        "if live.contains(path.as_str()) || slot.absorbs(&path) || BROKEN {",
+        "if live.contains(path.as_str()) || slot.absorbs(name) {",
+        "if live.contains(path.as_str()) || slot.absorbs(name) || BROKEN {",
     ),
     Break(
         "a listing older than the ingesters' upload history is renewed",
