@@ -79,7 +79,11 @@ impl<'a> Site<'a> {
     }
 
     pub fn upload(&self) -> Result<()> {
-        self.cluster.ingesters.iter().for_each(Server::flush);
+        for ingester in &self.cluster.ingesters {
+            // On a busy machine the call gives up before a large generation is written.
+            wait("an ingester has flushed", || Ok(ingester.post("/flush", &[], &[]).status == 204))?;
+            ingester.wait_until_flushed();
+        }
         wait("all is uploaded", || Ok(total(&self.cluster.ingesters, "skald_store_upload_queue_objects") == 0.0))
     }
 
