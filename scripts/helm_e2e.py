@@ -198,6 +198,18 @@ def eventually(what: str, found: Callable[[], object]) -> None:
     sys.exit(f"FAILED: {what}")
 
 
+def wait_for_store(install: Install) -> None:
+    """A querier that starts before the store becomes ready without it, and warns until it has tried again."""
+    query = urllib.parse.urlencode({"query": JOB, "limit": 1})
+    listed = json.loads(install.kubectl("get", "pods", "--selector=app.kubernetes.io/component=querier", "--output=json"))
+
+    def is_complete(pod: str) -> bool:
+        return not json.loads(install.call(f"/loki/api/v1/query_range?{query}", pod=pod, timeout=60)).get("warnings")
+
+    for name in [pod["metadata"]["name"] for pod in listed["items"] if "deletionTimestamp" not in pod["metadata"]]:
+        eventually(f"{name} keeps warning", lambda name=name: is_complete(name))
+
+
 def create_certificate(install: Install) -> None:
     """With only the names that helm/README.md asks for."""
     run("kubectl", "create", "namespace", install.namespace)
@@ -330,6 +342,7 @@ def check_topology(topology: str, zones: str, values: list[str], proxy: str) -> 
         check(install, loads, name)
     install.helm("uninstall", "--wait")
     install.apply(*([] if zones else ["--set", "access.mode=open"]))
+    wait_for_store(install)
     check(install, loads, "installed again on the same volumes")
     if not zones:
         with Load(install, "access is turned on") as load:
