@@ -49,7 +49,7 @@ mod writer;
 
 pub use columnar::{
     ABSENT, ColumnarFrame, Cut, DOUBTFUL, FieldMapPage, FieldName, FieldPage, FieldQuery, FieldRanges, FieldSlot, Hole, Likeness,
-    LineColumns, LineKind, Match, NameHash, Outline, SLOT, Syntax, Text, ValueSink,
+    LineColumns, LineKind, LineKinds, Match, NameHash, Outline, SLOT, Syntax, Text, ValueSink, positions,
 };
 pub use decode::Decoder;
 pub use digest::{RowDigest, RowHasher, content_hashes};

@@ -1,8 +1,8 @@
 //! Reads the fields of a block: by its field map where that can tell, and else by its shapes.
 
 use super::field_map::FieldMap;
-use super::vector::{Picks, starts};
-use super::{ABSENT, ColumnarFrame, Cut, DOUBTFUL, LineKind, NameHash, Syntax, ValueSink, unpacked_max};
+use super::vector::{Picks, positions, starts};
+use super::{ABSENT, ColumnarFrame, Cut, DOUBTFUL, LineKind, LineKinds, NameHash, Syntax, ValueSink, unpacked_max};
 use crate::extent::Unpacker;
 use crate::{BLOCK_LINE_BYTES, BlockEntry, Extent, FormatError};
 
@@ -76,22 +76,18 @@ impl<'a> LineColumns<'a> {
         Ok(())
     }
 
-    /// The kind of each row, or a single one if all have that.
+    /// The kind of each row.
     ///
     /// # Errors
     /// If a page that it needs is corrupt, or was not fetched.
-    pub fn kinds(&mut self) -> Result<Vec<LineKind>, FormatError> {
-        let of_rows = |kinds: Vec<LineKind>, rows: &[u16]| match kinds.first() {
-            Some(first) if kinds.iter().all(|kind| kind == first) => vec![*first],
-            _ => rows.iter().map(|class| kinds[usize::from(*class)]).collect(),
-        };
+    pub fn kinds(&mut self) -> Result<LineKinds, FormatError> {
         self.open_map()?;
         if let Some(map) = &self.map {
-            return Ok(of_rows(map.kinds(), &map.rows));
+            return Ok(LineKinds::new(map.kinds(), &map.rows));
         }
         let frame = self.frame()?;
         let kinds = frame.shapes.list.iter().map(|shape| LineKind::of_shape(shape.syntax, &frame.texts[shape.text.range()]));
-        Ok(of_rows(kinds.collect(), &frame.rows))
+        Ok(LineKinds::new(kinds.collect(), &frame.rows))
     }
 
     /// False if `logfmt` finds no pair with the letters and digits of `name` in any line of JSON.
@@ -158,15 +154,15 @@ fn read_page(
     if len > extent.raw_len {
         return Err(extent.malformed("the field map gives it too many values"));
     }
-    let mut ids = vec![ABSENT; rows.len()];
-    let mut picks = [Picks::default(), Picks::default()];
-    for (position, row) in rows.iter().enumerate() {
-        match presence[usize::from(map.rows[*row as usize])] {
-            0 => {}
-            once @ (2 | 3) => picks[usize::from(once - 2)].push(starts[*row as usize], position),
-            _ => ids[position] = DOUBTFUL,
+    let of_rows: Vec<u8> = rows.iter().map(|row| presence[usize::from(map.rows[*row as usize])]).collect();
+    let mut ids: Vec<u32> = of_rows.iter().map(|presence| if *presence == 0 { ABSENT } else { DOUBTFUL }).collect();
+    let picks = [2, 3].map(|once| {
+        if !presence.contains(&once) {
+            return Picks::default();
         }
-    }
+        let positions = positions(rows.len(), |position| of_rows[position] == once);
+        Picks { places: positions.iter().map(|position| starts[rows[*position as usize] as usize]).collect(), positions }
+    });
     ColumnarFrame::of_column(extent, reader, len as usize, room, unpacker)?.read_picks(0, picks, sink, &mut ids)?;
     Ok(ids)
 }

@@ -66,6 +66,46 @@ impl LineKind {
     }
 }
 
+/// The kinds of a block's rows. Rows of one class, a shape or a set of fields, have the same.
+#[derive(Default)]
+pub struct LineKinds {
+    of_classes: Vec<LineKind>,
+    /// The class of each row.
+    classes: Vec<u16>,
+    distinct: Vec<LineKind>,
+}
+
+impl LineKinds {
+    pub(super) fn new(of_classes: Vec<LineKind>, classes: &[u16]) -> Self {
+        let mut distinct = Vec::new();
+        for kind in &of_classes {
+            if !distinct.contains(kind) {
+                distinct.push(*kind);
+            }
+        }
+        LineKinds { of_classes, classes: classes.to_vec(), distinct }
+    }
+
+    pub fn distinct(&self) -> &[LineKind] {
+        &self.distinct
+    }
+
+    /// What `value` gives for every row, if that is the same.
+    pub fn same<T: PartialEq>(&self, value: impl Fn(LineKind) -> T) -> Option<T> {
+        let first = value(*self.distinct.first()?);
+        self.distinct.iter().all(|kind| value(*kind) == first).then_some(first)
+    }
+
+    /// What `value` gives for each of `rows`.
+    pub fn map<T: Copy + PartialEq>(&self, rows: &[u32], value: impl Fn(LineKind) -> T) -> Vec<T> {
+        if let Some(same) = self.same(&value) {
+            return vec![same; rows.len()];
+        }
+        let values: Vec<T> = self.of_classes.iter().copied().map(value).collect();
+        rows.iter().map(|row| values[usize::from(self.classes[*row as usize])]).collect()
+    }
+}
+
 fn has_pair(text: &[u8]) -> bool {
     pair_keys(text).next().is_some()
 }

@@ -42,13 +42,13 @@ pub use field_map::FieldMapPage;
 pub use frame::ColumnarFrame;
 pub use kinds::{Hole, Likeness};
 pub use line_columns::{FieldQuery, LineColumns};
-pub use line_kind::LineKind;
+pub use line_kind::{LineKind, LineKinds};
 pub(crate) use metadata::MetadataPage;
 pub use ranges::FieldRanges;
 pub use render::Text;
 pub use search::Match;
 pub use syntax::Syntax;
-pub use vector::{ABSENT, Cut, DOUBTFUL, ValueSink};
+pub use vector::{ABSENT, Cut, DOUBTFUL, ValueSink, positions};
 pub(crate) use writer::{ColumnarLines, ColumnarWriter};
 
 /// Bytes from this value up are markers. They never occur in UTF-8; lines that contain one make the frame fall back to text.

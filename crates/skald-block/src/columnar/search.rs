@@ -2,9 +2,10 @@
 //!
 //! A bit-parallel automaton (shift-and) runs over each shape. At a slot it goes on with every word of the column at once, and a hole matches any
 //! digit of its kind. A row is a candidate if a match can end in the static text of its shape, or in one of its words.
-//! The match is certain if all of it lies in that text or word.
+//! The match is certain if all of it lies in that text or word. Where it may end in a pattern, the values of that pattern are searched.
 
-use super::{COLUMNS_MAX, ColumnarFrame, DECIMAL, LOWER_HEX, UPPER_HEX};
+use super::render::is_pattern;
+use super::{ColumnarFrame, DECIMAL, LOWER_HEX, UPPER_HEX, positions};
 use crate::{FilterQuery, FormatError};
 use memchr::memmem::Finder;
 use rustc_hash::FxHashMap;
@@ -75,28 +76,58 @@ impl ColumnarFrame<'_> {
         }
         let mut search = Search::new(self, Automaton::new(literal, ignore_case));
         let in_shapes: Vec<Match> = (0..self.shapes.list.len()).map(|shape| search.ends_in_shape(shape)).collect();
-        let in_words = search.in_words;
+        let Search { automaton, in_words, entering, .. } = search;
+        let mut in_values = Vec::with_capacity(in_words.len());
+        for (column, in_words) in in_words.iter().enumerate() {
+            in_values.push(self.search_values(column, in_words, &automaton, entering[column])?);
+        }
         let mut found: Vec<Match> = self.rows.iter().map(|shape| in_shapes[usize::from(*shape)]).collect();
-        if in_words.iter().any(|words| !words.is_empty()) {
-            self.mark_rows(&in_words, &mut found)?;
+        if in_values.iter().any(|values| !values.is_empty()) {
+            self.mark_rows(&in_values, &mut found);
         }
         Ok(Some(found))
     }
 
-    /// Marks the rows that have one of these words.
-    fn mark_rows(&mut self, in_words: &[Vec<Match>], found: &mut [Match]) -> Result<(), FormatError> {
-        let has_some = |column: &usize| !in_words[*column].is_empty();
-        (0..in_words.len()).filter(has_some).try_for_each(|column| self.load(column))?;
+    /// Whether a match can end in each value of a column. Empty if `in_words` is.
+    fn search_values(
+        &mut self,
+        column: usize,
+        in_words: &[Match],
+        automaton: &Automaton,
+        entering: u64,
+    ) -> Result<Vec<Match>, FormatError> {
+        if in_words.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.load(column)?;
+        let (words, ids) = (&self.columns[column].words, &self.columns[column].ids);
+        let mut found: Vec<Match> = ids.iter().map(|id| in_words[usize::from(*id)]).collect();
+        let needs_digits: Vec<bool> =
+            words.iter().zip(in_words).map(|(word, found)| *found == Match::Maybe && is_pattern(&self.texts[word.range()])).collect();
+        if needs_digits.contains(&true) {
+            let places = positions(ids.len(), |place| needs_digits[usize::from(ids[place])]);
+            let before = self.texts.len();
+            for (value, place) in self.values_at(column, places.clone())?.into_iter().zip(places) {
+                let value = &self.texts[value.range()];
+                found[place as usize] = if automaton.run(entering, value).1 { automaton.confirm(value) } else { Match::No };
+            }
+            self.texts.truncate(before);
+        }
+        Ok(found)
+    }
+
+    /// Gives each row the best match of its values.
+    fn mark_rows(&self, in_values: &[Vec<Match>], found: &mut [Match]) {
+        let has_some = |column: &usize| !in_values[*column].is_empty();
         let columns = |shape| self.shapes.slots_of(shape).iter().map(|slot| usize::from(slot.column)).filter(has_some).collect();
         let by_shape: Vec<Vec<usize>> = (0..self.shapes.list.len()).map(columns).collect();
-        let mut next = [0; COLUMNS_MAX];
+        let mut next = vec![0; in_values.len()];
         for (shape, found) in self.rows.iter().zip(found) {
             for column in by_shape[usize::from(*shape)].iter().copied() {
-                *found = in_words[column][usize::from(self.columns[column].ids[next[column]])].max(*found);
+                *found = in_values[column][next[column]].max(*found);
                 next[column] += 1;
             }
         }
-        Ok(())
     }
 }
 
@@ -177,6 +208,8 @@ struct Search<'f, 'a> {
     in_words: Vec<Vec<Match>>,
     /// For each column, the partial matches that can start in a value and continue past it.
     begun: Vec<u64>,
+    /// For each column, the partial matches that can come before a value.
+    entering: Vec<u64>,
     /// Maps a column and one bit of the state before a value to the state after it.
     resumed: FxHashMap<(usize, u64), u64>,
 }
@@ -184,7 +217,14 @@ struct Search<'f, 'a> {
 impl<'f, 'a> Search<'f, 'a> {
     fn new(frame: &'f ColumnarFrame<'a>, automaton: Automaton) -> Self {
         let columns = frame.columns.len();
-        let mut search = Search { frame, automaton, in_words: vec![Vec::new(); columns], begun: Vec::new(), resumed: FxHashMap::default() };
+        let mut search = Search {
+            frame,
+            automaton,
+            in_words: vec![Vec::new(); columns],
+            begun: Vec::new(),
+            entering: vec![0; columns],
+            resumed: FxHashMap::default(),
+        };
         search.begun = (0..columns).map(|column| search.over_words(column, |automaton, word| automaton.run(0, word))).collect();
         search
     }
@@ -203,6 +243,7 @@ impl<'f, 'a> Search<'f, 'a> {
     }
 
     fn over_slot(&mut self, column: usize, mut state: u64) -> u64 {
+        self.entering[column] |= state;
         let mut behind = self.begun[column];
         while state != 0 {
             let bit = 1 << state.trailing_zeros();

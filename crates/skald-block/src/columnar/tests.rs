@@ -114,6 +114,17 @@ fn a_search_leaves_only_rows_that_can_hold_the_text() {
 }
 
 #[test]
+fn a_search_for_digits_leaves_only_the_row_that_has_them() {
+    let lines: Vec<String> = (0..500).map(|row| format!(r#"{{"order":"A-{}","state":"paid"}}"#, 100_000 + 7 * row)).collect();
+    for (literal, want) in [("100070", Match::Certain), (r#"order":"A-100070"#, Match::Maybe)] {
+        let found =
+            with_frame(&lines, |mut frame| frame.matches(&contains(literal.as_bytes(), false))).expect("sound").expect("it can tell");
+        let left: Vec<_> = found.into_iter().enumerate().filter(|(_, found)| *found != Match::No).collect();
+        assert_eq!(left, [(10, want)], "{literal}");
+    }
+}
+
+#[test]
 fn a_certain_match_is_in_the_line() {
     let mut certain = 0;
     for seed in 0..u64::from(skald_testkit::property(64).cases) {

@@ -12,9 +12,8 @@ pub const ABSENT: u32 = 0;
 /// The id of a row whose value only its whole line can tell.
 pub const DOUBTFUL: u32 = 1;
 
-/// Ids of words that have not been numbered: one that no row had yet, and a pattern.
-const UNSEEN: u32 = u32::MAX;
-const PATTERN: u32 = u32::MAX - 1;
+/// The id of a word whose values are numbered one by one.
+const PATTERN: u32 = u32::MAX;
 /// A decimal number of this length is exact as a float, and so is its power of ten.
 const NUMBER_LEN_MAX: usize = 15;
 
@@ -192,28 +191,31 @@ impl ColumnarFrame<'_> {
     ) -> Result<Vec<u32>, FormatError> {
         self.load(column)?;
         let stored = &self.columns[column];
-        let mut known = vec![UNSEEN; stored.words.len()];
+        let mut ids: Vec<u32> = places.iter().map(|place| stored.ids[*place as usize].into()).collect();
+        let mut is_used = vec![false; stored.words.len()];
+        ids.iter().for_each(|word| is_used[*word as usize] = true);
+        let mut of_words = vec![ABSENT; is_used.len()];
         let mut are_numbers = sink.takes_numbers();
-        let mut id_of = |place: &u32| {
-            let word = usize::from(stored.ids[*place as usize]);
-            if known[word] == UNSEEN {
-                let text = &self.texts[stored.words[word].range()];
-                known[word] = if is_pattern(text) { PATTERN } else { sink.text(text, is_quoted) };
-                are_numbers &= known[word] != PATTERN || divisor(text).is_some();
-            }
-            known[word]
-        };
-        let mut ids: Vec<u32> = places.iter().map(&mut id_of).collect();
-        if !known.contains(&PATTERN) {
+        for word in (0..is_used.len()).filter(|word| is_used[*word]) {
+            let text = &self.texts[stored.words[word].range()];
+            of_words[word] = if is_pattern(text) { PATTERN } else { sink.text(text, is_quoted) };
+            are_numbers &= of_words[word] != PATTERN || divisor(text).is_some();
+        }
+        ids.iter_mut().for_each(|id| *id = of_words[*id as usize]);
+        if !of_words.contains(&PATTERN) {
             return Ok(ids);
         }
-        let left: Vec<u32> = places.iter().zip(&ids).filter(|(_, id)| **id == PATTERN).map(|(place, _)| *place).collect();
-        let open = ids.iter_mut().filter(|id| **id == PATTERN);
+        let open = positions(ids.len(), |position| ids[position] == PATTERN);
+        let left: Vec<u32> = open.iter().map(|position| places[*position as usize]).collect();
         if are_numbers {
-            open.zip(self.numbers_at(column, &left)?).for_each(|(id, number)| *id = sink.number(number));
+            for (position, number) in open.into_iter().zip(self.numbers_at(column, &left)?) {
+                ids[position as usize] = sink.number(number);
+            }
         } else {
             let before = self.texts.len();
-            open.zip(self.values_at(column, left)?).for_each(|(id, value)| *id = sink.text(&self.texts[value.range()], is_quoted));
+            for (position, value) in open.into_iter().zip(self.values_at(column, left)?) {
+                ids[position as usize] = sink.text(&self.texts[value.range()], is_quoted);
+            }
             self.texts.truncate(before);
         }
         Ok(ids)
@@ -258,10 +260,23 @@ impl ColumnarFrame<'_> {
 
 impl Picks {
     #[inline]
-    pub(super) fn push(&mut self, place: u32, position: usize) {
+    fn push(&mut self, place: u32, position: usize) {
         self.places.push(place);
         self.positions.push(position as u32);
     }
+}
+
+/// The positions below `len` for which `passes` holds. It does not branch on that, which is unpredictable.
+#[inline]
+pub fn positions(len: usize, passes: impl Fn(usize) -> bool) -> Vec<u32> {
+    let mut found = vec![0; len];
+    let mut count = 0;
+    for position in 0..len {
+        found[count] = position as u32;
+        count += usize::from(passes(position));
+    }
+    found.truncate(count);
+    found
 }
 
 /// For each row, the place of its first value in a column, and then the column's length. A row of class `c` has `count(c)` values.

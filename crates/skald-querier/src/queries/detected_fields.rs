@@ -28,7 +28,9 @@ pub(crate) struct Field {
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
     names: Vec<String>,
-    fields: HashMap<String, Field>,
+    /// In the order of `names`.
+    fields: Vec<Field>,
+    numbers: HashMap<String, usize>,
     bytes: usize,
 }
 
@@ -51,55 +53,60 @@ fn own_labels(labels: &LabelSet) -> Labels {
 
 impl Fields {
     fn add(&mut self, stream: usize, labels: &Labels, entry: &LogEntry, reader: &mut FieldReader) {
-        for (name, value) in entry.metadata.iter().chain(&entry.parsed) {
+        for (name, value) in &entry.metadata {
             self.add_value(stream, name, value);
         }
         // Labels extracted by the query's stages are not metadata either.
-        let mut found: Vec<String> = entry.parsed.iter().map(|(name, _)| name.clone()).collect();
-        let parser = reader.read(labels, &entry.line, |name, value| {
-            found.push(name.to_owned());
-            self.add_value(stream, name, value);
-        });
+        let mut found: Vec<usize> = entry.parsed.iter().filter_map(|(name, value)| self.add_value(stream, name, value)).collect();
+        let parser = reader.read(labels, &entry.line, |name, value| found.extend(self.add_value(stream, name, value)));
         let paths = OnceCell::new();
-        for name in found {
-            let Some(field) = self.fields.get_mut(&name) else { continue };
+        for number in found {
+            let (name, field) = (&self.names[number], &mut self.fields[number]);
             field.parsers.insert(parser);
             if parser == FieldParser::Json && field.json_path.is_empty() {
-                field.json_path = paths.get_or_init(|| JsonPaths::of(&entry.line)).get(&name).unwrap_or_default().to_vec();
+                field.json_path = paths.get_or_init(|| JsonPaths::of(&entry.line)).get(name).unwrap_or_default().to_vec();
                 self.bytes += field.json_path.iter().map(|key| VALUE_BYTES + 2 * key.len()).sum::<usize>();
             }
         }
     }
 
-    fn add_value(&mut self, stream: usize, name: &str, value: &str) {
+    /// Returns the number of the field.
+    fn add_value(&mut self, stream: usize, name: &str, value: &str) -> Option<usize> {
         if ERRORS.contains(&name) {
-            return;
+            return None;
         }
-        if !self.fields.contains_key(name) {
+        let number = self.numbers.get(name).copied().unwrap_or(self.names.len());
+        if number == self.names.len() {
+            self.numbers.insert(name.to_owned(), number);
             self.names.push(name.to_owned());
+            self.fields.push(Field::default());
             self.bytes += FIELD_BYTES + 3 * name.len();
         }
-        let field = self.fields.entry(name.to_owned()).or_default();
-        let kind = ValueType::of(value);
+        let field = &mut self.fields[number];
         // A stream's first value sets the type, and later streams override earlier ones.
         if field.typed_by != Some(stream) {
-            (field.typed_by, field.kind) = (Some(stream), kind);
+            (field.typed_by, field.kind) = (Some(stream), ValueType::of(value));
         }
-        let value = if kind == ValueType::Bytes { value.replace(' ', "") } else { value.to_owned() };
+        if field.seen.contains(value) {
+            return Some(number);
+        }
+        let is_spaced_size = value.contains(' ') && ValueType::of(value) == ValueType::Bytes;
+        let value = if is_spaced_size { value.replace(' ', "") } else { value.to_owned() };
         if field.seen.insert(value.clone()) {
             self.bytes += VALUE_BYTES + 2 * value.len();
             field.values.push(value);
         }
+        Some(number)
     }
 
     /// At most `limit` fields as members of the answer.
     pub(crate) fn to_json(&self, limit: usize) -> Vec<serde_json::Value> {
-        self.names.iter().take(limit).map(|name| self.fields[name].to_json(name)).collect()
+        self.names.iter().zip(&self.fields).take(limit).map(|(name, field)| field.to_json(name)).collect()
     }
 
     /// At most `limit` values of the field `name`; none when there is no such field.
     pub(crate) fn values(&self, name: &str, limit: usize) -> &[String] {
-        self.fields.get(name).map_or(&[], |field| &field.values[..field.values.len().min(limit)])
+        self.numbers.get(name).map(|number| &self.fields[*number]).map_or(&[], |field| &field.values[..field.values.len().min(limit)])
     }
 }
 
@@ -182,6 +189,6 @@ mod tests {
         let members: Vec<String> = (0..5_000).map(|at| format!("\"f.{at}\":{at}")).collect();
         let fields = detect(&[stream("x", vec![entry(&format!("{{{}}}", members.join(",")), &[])])]);
         assert_eq!(fields.to_json(usize::MAX).len(), 5_000);
-        assert_eq!(fields.fields["f_4999"].json_path, ["f.4999"]);
+        assert_eq!(fields.fields[fields.numbers["f_4999"]].json_path, ["f.4999"]);
     }
 }

@@ -15,9 +15,10 @@ impl Vectors<'_> {
         if self.load_kinds().is_none() {
             return self.set_all(flag::DOUBT);
         }
-        match self.kinds[..] {
-            [kind] => self.set_all(flags_of(parser, kind)),
-            _ => rows.iter().for_each(|row| self.set(*row, flags_of(parser, self.kinds[*row as usize]))),
+        let flags = |kind| flags_of(parser, kind);
+        match self.kinds.same(flags) {
+            Some(flags) => self.set_all(flags),
+            None => rows.iter().zip(self.kinds.map(rows, flags)).for_each(|(row, flags)| self.set(*row, flags)),
         }
         // An array is stored unchecked, so any path into one can fail.
         let Step::JsonPaths(paths) = parser else { return };
@@ -47,7 +48,7 @@ impl Vectors<'_> {
         let Some(mut ids) = found else { return vec![DOUBTFUL; rows.len()] };
         if parser.is_strict() {
             // It stops at the first malformed pair.
-            let doubts = self.by_kind(rows, |kind| doubtful_if(kind.syntax() != Some(Syntax::Logfmt)));
+            let doubts = self.kinds.map(rows, |kind| doubtful_if(kind.syntax() != Some(Syntax::Logfmt)));
             ids.iter_mut().zip(doubts).filter(|(_, doubt)| *doubt == DOUBTFUL).for_each(|(id, _)| *id = DOUBTFUL);
         }
         ids
@@ -57,7 +58,10 @@ impl Vectors<'_> {
         let query =
             FieldQuery { syntax: Syntax::Json, name: name.as_bytes(), matches: &|keys| is_label_of(name, keys), minds_objects: false };
         let ids = self.stored_field(&query, Decoding::Json, rows, values)?;
-        Some(or_else(ids, rows, |rows| self.by_kind(rows, |kind| doubtful_if(kind.may_open_object()))))
+        if !self.kinds.distinct().iter().any(|kind| kind.may_open_object()) {
+            return Some(ids);
+        }
+        Some(or_else(ids, rows, |rows| self.kinds.map(rows, |kind| doubtful_if(kind.may_open_object()))))
     }
 
     fn json_path(&mut self, path: &[PathPart], rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
@@ -66,7 +70,7 @@ impl Vectors<'_> {
         let ids = self.stored_field(&query, Decoding::JsonPath(&path[keys.len()..]), rows, values)?;
         let empty = values.add_text(b"");
         let without = |kind: LineKind| if kind.syntax() == Some(Syntax::Json) { empty } else { doubtful_if(kind.may_open_value()) };
-        Some(or_else(ids, rows, |rows| self.by_kind(rows, without)))
+        Some(or_else(ids, rows, |rows| self.kinds.map(rows, without)))
     }
 
     /// Pairs in plain text are found in its shapes. Those in the strings of JSON are left to the row path.
@@ -82,11 +86,14 @@ impl Vectors<'_> {
             Some(Syntax::Json) => keeps_empty || is_in_json && kind.may_have_pairs(),
             None => keeps_empty || kind.may_have_pairs(),
         };
-        let has_text = self.kinds.iter().any(|kind| kind.syntax().is_none());
+        if !self.kinds.distinct().iter().copied().any(may_have) {
+            return Some(ids);
+        }
+        let has_text = self.kinds.distinct().iter().any(|kind| kind.syntax().is_none());
         let locate =
             |syntax: Option<Syntax>, shape: &[u8]| syntax.map_or_else(|| logfmt::locate(shape, name, minds_bare_keys), |_| Cut::Doubtful);
         Some(or_else(ids, rows, |rows| {
-            let open = self.by_kind(rows, |kind| doubtful_if(may_have(kind)));
+            let open = self.kinds.map(rows, |kind| doubtful_if(may_have(kind)));
             replace(open, DOUBTFUL, rows, |rows| {
                 let frame = self.columns.as_mut().filter(|_| has_text).and_then(|columns| columns.frame().ok());
                 let found = frame.and_then(|frame| frame.cut(rows, locate, &mut Sink::new(decoding, values)).ok());
@@ -107,25 +114,17 @@ impl Vectors<'_> {
 
     fn stored_field(&mut self, query: &FieldQuery<'_>, decoding: Decoding<'_>, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
         self.load_kinds()?;
-        if self.kinds.iter().all(|kind| kind.syntax() != Some(query.syntax)) {
+        if self.kinds.distinct().iter().all(|kind| kind.syntax() != Some(query.syntax)) {
             return Some(vec![ABSENT; rows.len()]);
         }
         self.columns.as_mut()?.field(query, rows, &mut Sink::new(decoding, values)).ok()
     }
 
     fn load_kinds(&mut self) -> Option<()> {
-        if self.kinds.is_empty() {
+        if self.kinds.distinct().is_empty() {
             self.kinds = self.columns.as_mut()?.kinds().ok()?;
         }
         Some(())
-    }
-
-    /// The kinds must be loaded.
-    fn by_kind(&self, rows: &[u32], id: impl Fn(LineKind) -> u32) -> Vec<u32> {
-        match self.kinds[..] {
-            [kind] => vec![id(kind); rows.len()],
-            _ => rows.iter().map(|row| id(self.kinds[*row as usize])).collect(),
-        }
     }
 }
 
@@ -189,7 +188,8 @@ impl ValueSink for Sink<'_> {
         if let (Decoding::JsonPath(rest), false) = (*decoding, is_quoted) {
             return value_at(written, rest, buffer).map_or(DOUBTFUL, |_| values.add_text(buffer));
         }
-        let is_escaped = is_quoted && written.contains(&b'\\');
+        let is_plain = written.iter().fold(true, |is_plain, byte| is_plain & byte.is_ascii() & (*byte != b'\\'));
+        let is_escaped = !is_plain && is_quoted && written.contains(&b'\\');
         // Every escape of JSON means the same in logfmt.
         if is_escaped && !unescape(written, Escapes::Json, buffer) {
             return DOUBTFUL;
@@ -198,6 +198,7 @@ impl ValueSink for Sink<'_> {
         match *decoding {
             Decoding::Json if !is_quoted && matches!(text, [b'[', ..] | b"null") => ABSENT,
             Decoding::Logfmt { keeps_empty: false } if text.is_empty() => ABSENT,
+            Decoding::Json | Decoding::Logfmt { .. } if is_plain => values.add_text(text),
             Decoding::Json | Decoding::Logfmt { .. } => values.add_text(&cleaned(text)),
             Decoding::JsonPath([_, ..]) => values.add_text(b""),
             Decoding::LogfmtKey if str::from_utf8(text).is_err() => values.add_text(b""),

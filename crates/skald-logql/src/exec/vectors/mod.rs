@@ -17,7 +17,7 @@ pub use plan::VectorPlan;
 pub(crate) use vector::{Value, Vector, keep};
 
 use super::{Batch, Pipeline, PlannedStage, ProfileClock, Selection, StageProfile, StageRuns, Step, names_error};
-use skald_block::{LineColumns, LineKind};
+use skald_block::{LineColumns, LineKinds};
 use skald_model::Labels;
 use std::ops::Range;
 
@@ -49,7 +49,7 @@ pub struct Vectors<'a> {
     /// Whether `batch` has the lines.
     has_text: bool,
     /// See [`LineColumns::kinds`]. Empty until they are needed.
-    kinds: Vec<LineKind>,
+    kinds: LineKinds,
     /// Ascending.
     pub(crate) rows: Vec<u32>,
     rows_given: usize,
@@ -81,7 +81,7 @@ impl<'a> Vectors<'a> {
             streams,
             columns,
             has_text: false,
-            kinds: Vec::new(),
+            kinds: LineKinds::default(),
             rows_given: rows.len(),
             rows,
             flags,

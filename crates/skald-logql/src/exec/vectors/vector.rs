@@ -1,6 +1,6 @@
 //! The values of one label in some rows.
 
-use skald_block::ABSENT;
+use skald_block::{ABSENT, positions};
 
 /// An id for each row, and what the ids stand for. Equal values may have different ids.
 pub(crate) struct Vector {
@@ -92,8 +92,9 @@ pub(super) fn replace(mut ids: Vec<u32>, old: u32, rows: &[u32], read: impl FnOn
         0 => ids,
         count if count == rows.len() => read(rows),
         _ => {
-            let found = read(&keep(rows.to_vec(), |position| ids[position] == old));
-            ids.iter_mut().filter(|id| **id == old).zip(found).for_each(|(id, found)| *id = found);
+            let open = positions(ids.len(), |position| ids[position] == old);
+            let found = read(&Vec::from_iter(open.iter().map(|position| rows[*position as usize])));
+            open.into_iter().zip(found).for_each(|(position, found)| ids[position as usize] = found);
             ids
         }
     }
