@@ -65,7 +65,7 @@ impl CheckedFile {
         for (number, group) in self.file.groups.iter().enumerate() {
             for (at, rule) in group.rules.iter().enumerate() {
                 let place = self.places.of(number, Some(at), RuleField::Expr);
-                let warnings = lint::warnings(rule).into_iter().chain(lint::late_lines(group, rule));
+                let warnings = lint::warnings(rule).into_iter().chain(lint::missed_lines(group, rule));
                 found.extend(warnings.map(|why| Finding { place, message: format!("warning: {why}") }));
             }
         }
@@ -142,10 +142,11 @@ groups:
     }
 
     #[test]
-    fn a_window_that_equals_its_interval_gets_a_warning_unless_it_looks_back() {
+    fn a_window_that_misses_lines_gets_a_warning() {
         for (setting, window, want) in [
             ("", "[1m]", true),
             ("interval: 5m", "[300s]", true),
+            ("query_offset: 30s", "[30s]", true),
             ("", "[2m]", false),
             ("interval: 30s", "[1m]", false),
             ("query_offset: 30s", "[1m]", false),
@@ -153,7 +154,7 @@ groups:
         ] {
             let file = format!("groups:\n- name: g\n  {setting}\n  rules:\n  - alert: A\n    expr: rate({{a=`b`}}{window}) > 0\n");
             let warnings = check(&file).expect("valid").warnings();
-            assert_eq!(warnings.iter().any(|found| found.message.contains("arrive late") && found.place == Some((6, 11))), want, "{file}");
+            assert_eq!(warnings.iter().any(|found| found.message.contains("misses") && found.place == Some((6, 11))), want, "{file}");
         }
     }
 

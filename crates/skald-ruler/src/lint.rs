@@ -35,12 +35,15 @@ pub(crate) fn warnings(rule: &Rule) -> Vec<String> {
     found
 }
 
-/// Warns of windows that do not overlap and end at the present. It assumes the ruler's default settings.
-pub(crate) fn late_lines(group: &Group, rule: &Rule) -> Option<String> {
+/// Warns of windows that leave gaps, or just touch and end at the present. It assumes the ruler's default settings.
+pub(crate) fn missed_lines(group: &Group, rule: &Rule) -> Option<String> {
     let interval = if group.interval.is_zero() { RulerConfig::default().evaluation_interval } else { group.interval };
-    let expr = expr::parse(&rule.expr).filter(|_| group.query_offset.is_zero())?;
-    expr::ranges(&expr).find(|range| range.range == interval && range.offset_nanos <= 0)?;
+    let expr = expr::parse(&rule.expr)?;
     let (name, window) = (rule.name(), format_duration(interval));
+    if expr::ranges(&expr).any(|range| range.range < interval) {
+        return Some(format!("'{name}' misses the lines between its evaluations; make its window longer than its interval of {window}"));
+    }
+    expr::ranges(&expr).find(|range| range.range == interval && range.offset_nanos <= 0 && group.query_offset.is_zero())?;
     Some(format!("'{name}' misses lines that arrive late, since its window of {window} equals its interval; widen it, or set query_offset"))
 }
 
