@@ -30,7 +30,7 @@ fn is_live(name: &str, file: &TableFile, newest: &Manifest) -> bool {
     let Content { objects, index, absorbed, .. } = &newest.content;
     match file {
         TableFile::Manifest(manifest) => manifest.number == newest.number,
-        TableFile::Object(object) if object.is_incoming() => !absorbed.iter().any(|gone| gone == name),
+        TableFile::Object(object) if object.is_incoming() => !absorbed.contains(object),
         TableFile::Object(_) | TableFile::Index(_) => objects.iter().chain(index).any(|listed| listed.name == name),
     }
 }
