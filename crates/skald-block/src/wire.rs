@@ -81,7 +81,18 @@ impl<'a> Reader<'a> {
         Ok(u32::from_le_bytes(self.array()?))
     }
 
+    #[inline]
     pub(crate) fn varint(&mut self) -> Result<u64, FormatError> {
+        let (value, rest) = match self.rest {
+            [only @ ..0x80, rest @ ..] => (u64::from(*only), rest),
+            [low, high @ ..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, rest),
+            _ => return self.long_varint(),
+        };
+        self.rest = rest;
+        Ok(value)
+    }
+
+    fn long_varint(&mut self) -> Result<u64, FormatError> {
         let mut value = 0u64;
         for (i, byte) in self.rest.iter().take(10).enumerate() {
             let bits = u64::from(byte & 0x7f);
@@ -103,6 +114,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A number of at most `max`.
+    #[inline]
     pub(crate) fn at_most(&mut self, max: usize, what: &'static str) -> Result<usize, FormatError> {
         let value = self.varint()?;
         if value > max as u64 { Err(self.malformed(what)) } else { Ok(value as usize) }

@@ -25,7 +25,7 @@ impl ColumnarFrame<'_> {
         let mut passed = Vec::new();
         for shape in self.shapes_of(rows) {
             passed.clear();
-            cuts[shape] = locate(&self.texts[self.shapes.list[shape].text.range()], prefix, delimiters, &mut passed);
+            cuts[shape] = locate(&self.shapes.text(shape, &self.texts), prefix, delimiters, &mut passed);
             for (slot, delimiter) in passed.iter().enumerate() {
                 let column = usize::from(self.shapes.slots_of(shape)[slot].column);
                 self.load_words(column)?;

@@ -52,8 +52,8 @@ impl ColumnarFrame<'_> {
         let (shapes, mut of_columns) = (self.shapes.clone(), vec![None; self.columns.len()]);
         let has = |text: &[u8]| memchr::memchr2(one, other, text).is_some();
         let mut found = vec![false; shapes.list.len()];
-        for (number, shape) in shapes.list.iter().enumerate().filter(|(_, shape)| shape.syntax.is_none()) {
-            found[number] = has(&self.texts[shape.text.range()]);
+        for number in (0..shapes.list.len()).filter(|number| shapes.list[*number].syntax.is_none()) {
+            found[number] = has(&shapes.text(number, &self.texts));
             for column in shapes.slots_of(number).iter().map(|slot| usize::from(slot.column)) {
                 if of_columns[column].is_none() {
                     let words = self.load_text(column)?;

@@ -38,7 +38,7 @@ impl FieldMapPage {
         let map = FieldMap::open(block, self.extent, stored, frame.unpacker)?;
         let shape = |(number, shape): (usize, &super::shape::Shape)| Shape {
             syntax: shape.syntax,
-            text: frame.texts[shape.text.range()].into(),
+            text: frame.shapes.text(number, &frame.texts).into(),
             columns: frame.shapes.slots_of(number).iter().map(|slot| slot.column).collect(),
             rows: 0,
         };

@@ -59,9 +59,9 @@ impl<'a> ColumnarFrame<'a> {
             return Err(extent.malformed("it has too many bytes for columns"));
         }
         let mut body = Body { reader, room: unpacked_max(extent.raw_len as usize) };
-        let mut texts = body.head()?.open(&extent, unpacker)?.into_owned();
+        let texts = body.head()?.open(&extent, unpacker)?.into_owned();
         let mut head = extent.reader(&texts);
-        let (shapes, segmented) = Shapes::take(&mut head, &texts, unpacked_max(extent.raw_len as usize))?;
+        let shapes = Shapes::take(&mut head, &texts, unpacked_max(extent.raw_len as usize))?;
         let rows = StoredIds::take(shapes.list.len(), &mut head, &mut body)?.open(frame.rows as usize, &extent, unpacker)?;
         let mut columns: Vec<_> = fields.iter().map(|field| Column::new(Words::InPage(&field.extent, stored(&field.extent)))).collect();
         for _ in 0..head.at_most(COLUMNS_MAX.saturating_sub(fields.len()), "it has too many columns")? {
@@ -69,7 +69,6 @@ impl<'a> ColumnarFrame<'a> {
         }
         head.finish()?;
         body.reader.finish()?;
-        texts.extend_from_slice(&segmented);
         let mut frame = ColumnarFrame { extent, unpacker, texts, shapes: Rc::new(shapes), rows, columns, searched: 0, room: body.room };
         frame.count_values().ok_or_else(|| extent.malformed("shapes do not fit their columns"))?;
         Ok(frame)

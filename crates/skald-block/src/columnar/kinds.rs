@@ -109,7 +109,7 @@ impl ColumnarFrame<'_> {
     }
 
     fn shape_kinds<L: Likeness>(&self, shape: usize, likeness: &L, known: &mut Known<L::Place>) -> ShapeKinds {
-        let (slots, text) = (self.shapes.slots_of(shape), &self.texts[self.shapes.list[shape].text.range()]);
+        let (slots, text) = (self.shapes.slots_of(shape), &self.shapes.text(shape, &self.texts));
         let of_slot = |at: usize| {
             let (column, after) =
                 (usize::from(slots[at].column), slots.get(at + 1).map_or(self.shapes.list[shape].tail, |next| next.before));

@@ -86,7 +86,8 @@ impl<'a> LineColumns<'a> {
             return Ok(LineKinds::new(map.kinds(), &map.rows));
         }
         let frame = self.frame()?;
-        let kinds = frame.shapes.list.iter().map(|shape| LineKind::of_shape(shape.syntax, &frame.texts[shape.text.range()]));
+        let kinds =
+            frame.shapes.list.iter().zip(0..).map(|(shape, at)| LineKind::of_shape(shape.syntax, &frame.shapes.text(at, &frame.texts)));
         Ok(LineKinds::new(kinds.collect(), &frame.rows))
     }
 

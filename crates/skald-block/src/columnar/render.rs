@@ -88,8 +88,7 @@ impl ColumnarFrame<'_> {
             }
         }
         let shapes: Vec<u16> = rows.iter().map(|row| self.rows[*row as usize]).collect();
-        let static_bytes =
-            |(shape, rows): (usize, u32)| u64::from(rows) * (u64::from(view.list[shape].text.len) - view.slots_of(shape).len() as u64);
+        let static_bytes = |(shape, rows): (usize, u32)| u64::from(rows) * u64::from(view.list[shape].static_len);
         room.take(counts(&shapes, view.list.len()).into_iter().enumerate().map(static_bytes).sum())
             .ok_or_else(|| self.extent.malformed(TOO_LONG))?;
         self.texts.extend_from_slice(&[0; PADDING]);

@@ -212,6 +212,8 @@ struct Search<'f, 'a> {
     entering: Vec<u64>,
     /// Maps a column and one bit of the state before a value to the state after it.
     resumed: FxHashMap<(usize, u64), u64>,
+    /// For each segment that was searched and has no match, the state after it if no partial match reaches into it.
+    after_segments: Vec<Option<u64>>,
 }
 
 impl<'f, 'a> Search<'f, 'a> {
@@ -224,6 +226,7 @@ impl<'f, 'a> Search<'f, 'a> {
             begun: Vec::new(),
             entering: vec![0; columns],
             resumed: FxHashMap::default(),
+            after_segments: vec![None; frame.shapes.segments()],
         };
         search.begun = (0..columns).map(|column| search.over_words(column, |automaton, word| automaton.run(0, word))).collect();
         search
@@ -259,9 +262,19 @@ impl<'f, 'a> Search<'f, 'a> {
     fn ends_in_shape(&mut self, shape: usize) -> Match {
         let (ColumnarFrame { shapes, texts, .. }, mut state) = (self.frame, 0);
         for slot in shapes.slots_of(shape) {
-            match self.automaton.run(state, &texts[slot.before.range()]) {
-                (_, true) => return self.automaton.confirm(&texts[shapes.list[shape].text.range()]),
-                (before, false) => state = self.over_slot(usize::from(slot.column), before),
+            let text = &texts[slot.before.range()];
+            let is_fresh = text.first().is_some_and(|first| state << 1 & self.automaton.places[usize::from(*first)] == 0);
+            if is_fresh && let Some(Some(after)) = self.after_segments.get(usize::from(slot.segment)) {
+                state = *after;
+                continue;
+            }
+            state = match self.automaton.run(state, text) {
+                (_, true) if self.automaton.confirm(text) == Match::Certain => return Match::Certain,
+                (_, true) => return self.automaton.confirm(&shapes.text(shape, texts)),
+                (before, false) => self.over_slot(usize::from(slot.column), before),
+            };
+            if is_fresh && let Some(after) = self.after_segments.get_mut(usize::from(slot.segment)) {
+                *after = Some(state);
             }
         }
         let tail = &texts[shapes.list[shape].tail.range()];

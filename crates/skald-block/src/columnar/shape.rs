@@ -3,6 +3,7 @@
 use super::{COLUMNS_MAX, END, SEGMENTED, SLOT, Syntax, WORDS_MAX};
 use crate::FormatError;
 use crate::wire::Reader;
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// A byte range in a frame's `texts`.
@@ -27,6 +28,8 @@ pub(super) struct Slot {
     /// Static text in front of the value.
     pub(super) before: Span,
     pub(super) column: u16,
+    /// Slots with the same number have the same text and column, if it is below [`Shapes::segments`].
+    pub(super) segment: u16,
     /// Its index among the stored shape's slots.
     pub(super) place: u32,
 }
@@ -34,8 +37,10 @@ pub(super) struct Slot {
 #[derive(Clone)]
 pub(super) struct Shape {
     pub(super) syntax: Option<Syntax>,
-    /// The whole shape, with a marker for each slot.
-    pub(super) text: Span,
+    /// Bytes of static text.
+    pub(super) static_len: u32,
+    /// See [`Shapes::text`]. `None` unless it is stored in one piece.
+    whole: Option<Span>,
     /// Static text after the last value.
     pub(super) tail: Span,
     slots: Range<usize>,
@@ -46,19 +51,21 @@ pub(super) struct Shape {
 pub(super) struct Shapes {
     pub(super) list: Vec<Shape>,
     pub(super) slots: Vec<Slot>,
+    /// A **segment** is a slot's column and the static text before it. Shapes with the same keys in another order share most of theirs.
+    segments: Vec<Slot>,
 }
 
 impl Shapes {
-    /// Parses the shapes from `reader`, which must be reading `head`. Also returns the text of those that are stored as segments, up to
-    /// `room` bytes, which the caller must append to the head.
-    pub(super) fn take(reader: &mut Reader<'_>, head: &[u8], room: usize) -> Result<(Self, Vec<u8>), FormatError> {
+    /// Parses the shapes from `reader`, which must be reading `head`. Those that are stored as segments may come to `room` bytes.
+    pub(super) fn take(reader: &mut Reader<'_>, head: &[u8], mut room: usize) -> Result<Self, FormatError> {
         let mut shapes = Shapes::default();
-        let mut segments = Segments { known: Vec::new(), text: Vec::new(), offset: head.len(), room };
-        for _ in 0..reader.at_most(WORDS_MAX, "it has too many shapes")? {
+        let count = reader.at_most(WORDS_MAX, "it has too many shapes")?;
+        for _ in 0..count {
             let first = reader.u8()?;
             let syntax = Syntax::numbered(first & !SEGMENTED);
             if first & SEGMENTED != 0 {
-                shapes.take_segmented(syntax, reader, &mut segments)?;
+                let len = shapes.take_segmented(syntax, reader, head.len(), count)?;
+                room = room.checked_sub(len).ok_or_else(|| reader.malformed("shapes are longer than their lines allow"))?;
                 continue;
             }
             let start = head.len() - reader.rest().len();
@@ -67,74 +74,121 @@ impl Shapes {
             let slots = shapes.push(syntax, head, start..start + len);
             reader.take(slots.len())?.iter().zip(slots).for_each(|(column, slot)| slot.column = u16::from(*column));
         }
-        Ok((shapes, segments.text))
+        Ok(shapes)
     }
 
-    fn take_segmented<'a>(
+    /// Takes one of so many `shapes`, and returns the length of its text.
+    fn take_segmented(
         &mut self,
         syntax: Option<Syntax>,
-        reader: &mut Reader<'a>,
-        segments: &mut Segments<'a>,
-    ) -> Result<(), FormatError> {
-        let (first, start) = (self.slots.len(), segments.offset + segments.text.len());
-        for place in 0..reader.count()? as u32 {
-            let (before, column) = segments.take(reader)?;
-            self.slots.push(Slot { before: segments.append(before), column, place });
-            segments.text.push(SLOT);
+        reader: &mut Reader<'_>,
+        head_len: usize,
+        shapes: usize,
+    ) -> Result<usize, FormatError> {
+        let first = self.slots.len();
+        let count = reader.count()?;
+        if first == 0 {
+            self.slots.reserve(reader.rest().len().min(count * shapes));
         }
-        let tail = segments.append(static_text(reader)?);
-        self.list.push(Shape { syntax, tail, text: Span::of(start..tail.range().end), slots: first..self.slots.len() });
-        Ok(())
+        let mut len = 0;
+        for place in 0..count as u32 {
+            let slot = match reader.at_most(self.segments.len(), "a shape has an unknown segment")?.checked_sub(1) {
+                Some(earlier) => self.segments[earlier],
+                None => self.take_segment(reader, head_len)?,
+            };
+            len += slot.before.len as usize;
+            self.slots.push(Slot { place, ..slot });
+        }
+        let tail = static_text(reader, head_len)?;
+        len += tail.len as usize;
+        self.list.push(Shape { syntax, tail, static_len: len as u32, whole: None, slots: first..self.slots.len() });
+        Ok(len + count)
+    }
+
+    #[cold]
+    fn take_segment(&mut self, reader: &mut Reader<'_>, head_len: usize) -> Result<Slot, FormatError> {
+        let before = static_text(reader, head_len)?;
+        let column = reader.at_most(COLUMNS_MAX - 1, "a shape has an unknown column")? as u16;
+        let slot = Slot { before, column, segment: self.segments() as u16, place: 0 };
+        self.segments.push(slot);
+        Ok(slot)
     }
 
     /// Adds the shape at `texts[text]`. The caller assigns columns to the returned slots.
     pub(super) fn push(&mut self, syntax: Option<Syntax>, texts: &[u8], text: Range<usize>) -> &mut [Slot] {
         let (first, mut done) = (self.slots.len(), text.start);
         for (at, place) in memchr::memchr_iter(SLOT, &texts[text.clone()]).zip(0..) {
-            self.slots.push(Slot { before: Span::of(done..text.start + at), column: 0, place });
+            self.slots.push(Slot { before: Span::of(done..text.start + at), column: 0, segment: u16::MAX, place });
             done = text.start + at + 1;
         }
-        self.list.push(Shape { syntax, tail: Span::of(done..text.end), text: Span::of(text), slots: first..self.slots.len() });
+        let slots = first..self.slots.len();
+        let static_len = (text.len() - slots.len()) as u32;
+        self.list.push(Shape { syntax, tail: Span::of(done..text.end), static_len, whole: Some(Span::of(text)), slots });
         &mut self.slots[first..]
+    }
+
+    /// Adds some `bytes` of the text of a stored shape. Returns their slots and their tail.
+    pub(super) fn push_part(&mut self, stored: &Shapes, shape: usize, bytes: Range<usize>) -> (&[Slot], Span) {
+        let clip = |text: Span, at: usize| {
+            let [start, end] = [bytes.start, bytes.end].map(|edge| text.start as usize + edge.saturating_sub(at).min(text.len as usize));
+            Span::of(start..end)
+        };
+        let first = self.slots.len();
+        let mut tail = stored.list[shape].tail;
+        let mut at = 0;
+        for slot in stored.slots_of(shape) {
+            let marker = at + slot.before.len as usize;
+            if marker >= bytes.end {
+                tail = slot.before;
+                break;
+            }
+            if marker >= bytes.start {
+                self.slots.push(Slot { before: clip(slot.before, at), ..*slot });
+            }
+            at = marker + 1;
+        }
+        let tail = clip(tail, at);
+        let slots = first..self.slots.len();
+        self.list.push(Shape { syntax: None, tail, static_len: (bytes.len() - slots.len()) as u32, whole: None, slots });
+        (&self.slots[first..], tail)
+    }
+
+    /// Makes the last shape an empty one.
+    pub(super) fn clear_last(&mut self) {
+        if let Some(last) = self.list.pop() {
+            self.slots.truncate(last.slots.start);
+            self.push(None, &[], 0..0);
+        }
     }
 
     pub(super) fn slots_of(&self, shape: usize) -> &[Slot] {
         &self.slots[self.list[shape].slots.clone()]
     }
-}
 
-/// A **segment** is a slot's column and the static text before it. Shapes with the same keys in another order share most of theirs.
-struct Segments<'a> {
-    known: Vec<(&'a [u8], u16)>,
-    /// The shapes so far, which will lie at `offset` in the frame's texts.
-    text: Vec<u8>,
-    offset: usize,
-    room: usize,
-}
-
-impl<'a> Segments<'a> {
-    #[inline]
-    fn take(&mut self, reader: &mut Reader<'a>) -> Result<(&'a [u8], u16), FormatError> {
-        if self.text.len() > self.room {
-            return Err(reader.malformed("shapes are longer than their lines allow"));
-        }
-        if let Some(earlier) = reader.at_most(self.known.len(), "a shape has an unknown segment")?.checked_sub(1) {
-            return Ok(self.known[earlier]);
-        }
-        let segment = (static_text(reader)?, reader.at_most(COLUMNS_MAX - 1, "a shape has an unknown column")? as u16);
-        self.known.push(segment);
-        Ok(segment)
+    /// How many segments have a number.
+    pub(super) fn segments(&self) -> usize {
+        self.segments.len().min(u16::MAX.into())
     }
 
-    #[inline]
-    fn append(&mut self, text: &[u8]) -> Span {
-        let start = self.offset + self.text.len();
-        self.text.extend_from_slice(text);
-        Span::of(start..start + text.len())
+    /// The whole shape, with a marker for each slot.
+    pub(super) fn text<'t>(&self, shape: usize, texts: &'t [u8]) -> Cow<'t, [u8]> {
+        let Shape { whole, tail, static_len, slots, .. } = &self.list[shape];
+        if let Some(whole) = whole {
+            return Cow::Borrowed(&texts[whole.range()]);
+        }
+        let mut text = Vec::with_capacity(*static_len as usize + slots.len());
+        for slot in self.slots_of(shape) {
+            text.extend_from_slice(&texts[slot.before.range()]);
+            text.push(SLOT);
+        }
+        text.extend_from_slice(&texts[tail.range()]);
+        Cow::Owned(text)
     }
 }
 
-fn static_text<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], FormatError> {
+fn static_text(reader: &mut Reader<'_>, head_len: usize) -> Result<Span, FormatError> {
+    let start = head_len - reader.rest().len();
     let len = memchr::memchr2(END, SLOT, reader.rest()).ok_or_else(|| reader.malformed("a shape does not end"))?;
-    Ok(&reader.take(len + 1)?[..len])
+    reader.take(len + 1)?;
+    Ok(Span::of(start..start + len))
 }

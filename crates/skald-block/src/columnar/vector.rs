@@ -3,7 +3,7 @@
 use super::numbers::Sequence;
 use super::render::{Occurrences, ValueSelection, is_pattern};
 use super::shape::Shapes;
-use super::{ColumnarFrame, DECIMAL, SLOT, Syntax, pattern};
+use super::{ColumnarFrame, DECIMAL, Syntax, pattern};
 use crate::FormatError;
 use std::ops::Range;
 
@@ -64,7 +64,7 @@ enum Source {
 }
 
 impl ColumnarFrame<'_> {
-    /// The ids of the values of `rows`, which must ascend. `locate` gets the syntax and text of each of their shapes once, with [`SLOT`] for
+    /// The ids of the values of `rows`, which must ascend. `locate` gets the syntax and text of each of their shapes once, with [`SLOT`](super::SLOT) for
     /// each value.
     ///
     /// # Errors
@@ -77,8 +77,7 @@ impl ColumnarFrame<'_> {
     ) -> Result<Vec<u32>, FormatError> {
         let mut cuts = vec![Cut::Absent; self.shapes.list.len()];
         for number in self.shapes_of(rows) {
-            let shape = &self.shapes.list[number];
-            cuts[number] = locate(shape.syntax, &self.texts[shape.text.range()]);
+            cuts[number] = locate(self.shapes.list[number].syntax, &self.shapes.text(number, &self.texts));
         }
         self.read_cuts(rows, cuts, sink)
     }
@@ -129,22 +128,16 @@ impl ColumnarFrame<'_> {
             view.push(None, &self.texts, 0..0);
             return Source::Id(if cut == Cut::Absent { ABSENT } else { DOUBTFUL });
         };
-        let start = self.shapes.list[shape].text.start as usize;
-        let bytes = start + bytes.start..start + bytes.end;
-        let slots = self.shapes.slots_of(shape);
-        let (before, within) = slots.split_at(slots.partition_point(|slot| slot.before.range().end < bytes.start));
-        let source = match &self.texts[bytes.clone()] {
-            [SLOT] => {
-                let column = within[0].column;
-                Source::Column { column, nth: before.iter().filter(|slot| slot.column == column).count() as u32, is_quoted }
+        let source = match view.push_part(&self.shapes, shape, bytes.clone()) {
+            ([], text) => Source::Id(sink.text(&self.texts[text.range()], is_quoted)),
+            ([only], _) if bytes.len() == 1 => {
+                let before = &self.shapes.slots_of(shape)[..only.place as usize];
+                let nth = before.iter().filter(|slot| slot.column == only.column).count() as u32;
+                Source::Column { column: only.column, nth, is_quoted }
             }
-            text if !text.contains(&SLOT) => Source::Id(sink.text(text, is_quoted)),
-            _ => Source::Assembled { is_quoted },
+            _ => return Source::Assembled { is_quoted },
         };
-        let shown = if matches!(source, Source::Assembled { .. }) { bytes } else { 0..0 };
-        for (slot, stored) in view.push(None, &self.texts, shown).iter_mut().zip(within) {
-            (slot.column, slot.place) = (stored.column, stored.place);
-        }
+        view.clear_last();
         source
     }
 
