@@ -11,8 +11,9 @@ use tokio::sync::Semaphore;
 const KEPT: usize = 8;
 /// Maximum attempts to read the newest version while others replace it.
 const READS_MAX: usize = 5;
-/// A version of this size is a large one.
-const LARGE: u64 = 4 << 20;
+/// Bytes of versions that the readers who share a [limit](Numbered::limited_by) fetch at a time. A day of 1 TB has a chain of about 10 MB,
+/// and a query may load a month of them.
+pub(crate) const FETCHED_BYTES_MAX: u32 = 32 << 20;
 
 /// Why a document was not read, or not replaced.
 #[derive(Debug, thiserror::Error)]
@@ -46,13 +47,13 @@ pub struct Numbered<'a> {
     store: &'a dyn ObjectStore,
     folder: &'a str,
     kept: usize,
-    large_reads: Option<&'a Semaphore>,
+    fetched_bytes: Option<&'a Semaphore>,
 }
 
 impl<'a> Numbered<'a> {
     /// The document whose versions are in `folder`, which must end with a slash.
     pub fn new(store: &'a dyn ObjectStore, folder: &'a str) -> Self {
-        Numbered { store, folder, kept: KEPT, large_reads: None }
+        Numbered { store, folder, kept: KEPT, fetched_bytes: None }
     }
 
     /// Keeps only the newest `versions` versions.
@@ -60,9 +61,9 @@ impl<'a> Numbered<'a> {
         Numbered { kept: versions, ..self }
     }
 
-    /// Has [`Numbered::newest`] wait for one of these permits before it fetches a large version.
-    pub(crate) fn limited_by(self, large_reads: &'a Semaphore) -> Self {
-        Numbered { large_reads: Some(large_reads), ..self }
+    /// Has [`Numbered::newest`] wait for a permit for each byte that it fetches. There must be [`FETCHED_BYTES_MAX`].
+    pub(crate) fn limited_by(self, fetched_bytes: &'a Semaphore) -> Self {
+        Numbered { fetched_bytes: Some(fetched_bytes), ..self }
     }
 
     /// The newest version number, or 0 if there is none.
@@ -77,7 +78,8 @@ impl<'a> Numbered<'a> {
     pub async fn newest(&self) -> Result<Option<(u64, Bytes)>, NumberedError> {
         for _ in 0..READS_MAX {
             let Some((number, size)) = self.list().await?.pop_last() else { return Ok(None) };
-            let _permit = OptionFuture::from(self.large_reads.filter(|_| size >= LARGE).map(Semaphore::acquire)).await;
+            let bytes = size.min(FETCHED_BYTES_MAX.into()) as u32;
+            let _permits = OptionFuture::from(self.fetched_bytes.map(|limit| limit.acquire_many(bytes))).await;
             if let Some(text) = self.read(number, size).await? {
                 return Ok(Some((number, text)));
             }

@@ -24,8 +24,6 @@ use tracing::{debug, warn};
 const PAUSE: Duration = Duration::from_secs(60);
 /// How long a query waits for a comparison. It may need nothing else from the store.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Long chains that are fetched at a time. A day of 1 TB has about 10 MB, and a query may load a month of them.
-pub(super) const LONG_CHAINS_MAX: usize = 3;
 /// So many days before a tenant's oldest table are compared. Chains outlive retention, so there are ever more of them.
 const EARLIER_DAYS: usize = 31;
 /// An object is taken to have no entry that is later than its record in the chain by more than this. So a loss in the morning does not
@@ -95,7 +93,7 @@ impl Catalog {
     }
 
     async fn live_in_chain(&self, id: &TableId) -> Result<Vec<String>, ChainError> {
-        hash_chain::read_live(self.store.as_ref(), id, &self.long_chains).await
+        hash_chain::read_live(self.store.as_ref(), id, &self.chain_bytes).await
     }
 
     /// Confirms a table that was just loaded, if it has all that is `recorded` as live. If that is unknown, the comparison is put off.

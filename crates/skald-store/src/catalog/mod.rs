@@ -80,7 +80,7 @@ pub struct Catalog {
     last_chain: Mutex<Option<(TableId, hash_chain::Chain, Arc<hash_chain::History>)>>,
     /// Limits the tables that load at a time.
     loads: Semaphore,
-    long_chains: Semaphore,
+    chain_bytes: Semaphore,
     caches: Caches,
     next_id: AtomicU64,
     removals: AtomicU64,
@@ -180,7 +180,7 @@ impl Catalog {
             unconfirmed: Unconfirmed::default(),
             last_chain: Mutex::default(),
             loads: Semaphore::new(LOADS_MAX),
-            long_chains: Semaphore::new(losses::LONG_CHAINS_MAX),
+            chain_bytes: Semaphore::new(crate::numbered::FETCHED_BYTES_MAX as usize),
             next_id: AtomicU64::new(0),
             removals: AtomicU64::new(0),
             metrics,

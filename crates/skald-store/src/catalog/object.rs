@@ -29,9 +29,11 @@ pub struct DataObject {
 
 impl DataObject {
     pub(crate) fn new(id: u64, name: ObjectName, size: u64) -> Self {
+        let mut path = name.to_string();
+        path.shrink_to_fit();
         DataObject {
             id,
-            path: name.to_string(),
+            path,
             name,
             size,
             named: AtomicBool::new(false),

@@ -273,10 +273,17 @@ impl Catalog {
                 None => Arc::new(DataObject::new(self.next_id(), name, size)),
             };
             let turn = slot.turn.clone();
+            let index = slot.table.index.clone();
             *slot = Slot { listed, turn, ..Slot::listed(id.clone(), listing, object) };
             self.follow_in(slot, manifest, object);
-            // Only a process that deletes files needs their names.
-            slot.files.others.clear();
+            slot.keep_for_reading();
+            // An index that is still the same stays open.
+            if let Some(index) = index {
+                match &mut Arc::make_mut(&mut slot.table).index {
+                    Some(newest) if newest.name() == index.name() && !index.is_damaged() => *newest = index,
+                    _ => index.forget(),
+                }
+            }
             slot.table.objects.iter().for_each(|object| object.is_queued.store(false, Ordering::Relaxed));
             (before, slot.table.objects.clone())
         });

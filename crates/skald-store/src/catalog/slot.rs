@@ -125,7 +125,8 @@ impl Slot {
             slot.manifest = ManifestState::Unread(fresh);
         }
         let objects = listing.incoming.into_iter().map(|(name, meta)| object(name, meta.size));
-        Arc::make_mut(&mut slot.table).objects = objects.collect();
+        // `collect` would keep the memory of the listing, which also had the names of all absorbed objects.
+        Arc::make_mut(&mut slot.table).objects.extend(objects);
         slot
     }
 
@@ -136,6 +137,14 @@ impl Slot {
         let merged = newest.map(|manifest| manifest.content.merged.clone()).unwrap_or_default();
         let changes = newest.iter().flat_map(|manifest| &manifest.content.changes).cloned().collect();
         self.manifest = ManifestState::Known(InheritedState { absorbed, merged, changes });
+    }
+
+    /// Frees what only a process that publishes manifests and deletes files needs.
+    pub(super) fn keep_for_reading(&mut self) {
+        self.files.others.clear();
+        if let ManifestState::Known(inherited) = &mut self.manifest {
+            inherited.changes = Vec::new();
+        }
     }
 
     pub(super) fn needs_listing(&self) -> bool {

@@ -108,9 +108,11 @@ pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, Cha
     Ok(chain)
 }
 
-/// The names that a table's chain has as live. A chain of several MB is fetched only with a permit of `large_reads`.
-pub(crate) async fn read_live(store: &dyn ObjectStore, table: &TableId, large_reads: &Semaphore) -> Result<Vec<String>, ChainError> {
-    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(large_reads).newest().await? else { return Ok(Vec::new()) };
+/// The names that a table's chain has as live. It is fetched with permits of `fetched_bytes`.
+pub(crate) async fn read_live(store: &dyn ObjectStore, table: &TableId, fetched_bytes: &Semaphore) -> Result<Vec<String>, ChainError> {
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(fetched_bytes).newest().await? else {
+        return Ok(Vec::new());
+    };
     let damaged = |damage| ChainError::Damaged(table.clone(), damage);
     let mut history = History::default();
     let length = Chain::scan(table, &bytes, |change| history.apply(change)).map_err(damaged)?;

@@ -51,6 +51,24 @@ fn a_table_is_listed_when_it_is_asked_for_and_again_once_ingesters_do_not_tell_o
 }
 
 #[test]
+fn a_table_that_is_listed_again_keeps_its_open_index_and_none_of_the_listing() {
+    let world = World::new();
+    let (writer, reader) = (world.open(), reader(&world, &Arc::default()));
+    world.flush(&writer, "t", 1..9);
+    world.index(&writer, "t").expect("published");
+    let listed_index = || {
+        world.clock.advance(Duration::from_secs(3601));
+        let table = tables(&reader, &reported(&[], 7200)).remove(0);
+        assert!(table.objects.capacity() <= 2 * table.objects.len());
+        table.index.clone().expect("it has one")
+    };
+    let first = listed_index();
+    assert!(Arc::ptr_eq(&first, &listed_index()));
+    world.index(&writer, "t").expect("published");
+    assert_ne!(first.name(), listed_index().name());
+}
+
+#[test]
 fn a_table_that_is_not_asked_for_is_forgotten_after_a_day_and_listed_when_it_is() {
     let world = World::new();
     let reader = reader(&world, &Arc::default());
