@@ -111,6 +111,17 @@ async fn ask(world: &World, query: &str, direction: &str) -> Value {
         .map_or_else(|_| json!({"result": String::from_utf8_lossy(&bytes)}), |mut all| all["data"].take())
 }
 
+/// The result, with sums cut to twelve digits. Their last ones depend on the order of the additions.
+fn rounded(mut data: Value, query: &str) -> Value {
+    for series in data["result"].as_array_mut().filter(|_| query.contains("sum_over_time")).into_iter().flatten() {
+        for point in series["values"].as_array_mut().expect("it is a matrix") {
+            let sum: f64 = point[1].as_str().and_then(|text| text.parse().ok()).expect("a number");
+            point[1] = format!("{sum:.11e}").into();
+        }
+    }
+    data["result"].take()
+}
+
 #[tokio::test]
 async fn answers_from_columns_from_text_and_from_memory_are_equal() {
     let (mut asked, mut with_results) = (0, 0);
@@ -127,10 +138,10 @@ async fn answers_from_columns_from_text_and_from_memory_are_equal() {
         by_row.querier = by_row.querier.with_rewrites(Rewrites::ALL.without(Rewrite::FiltersByColumn).without(Rewrite::SeriesByColumn));
         for direction in ["forward", "backward"].repeat(12) {
             let query = query(&random);
-            let want = ask(&by_row, &query, direction).await["result"].take();
-            assert_eq!(ask(&memory, &query, direction).await["result"], want, "seed {seed}, memory: {query}");
-            assert_eq!(ask(&text, &query, direction).await["result"], want, "seed {seed}, text: {query}");
-            assert_eq!(ask(&columns, &query, direction).await["result"], want, "seed {seed}, columns: {query}");
+            let want = rounded(ask(&by_row, &query, direction).await, &query);
+            for (world, name) in [(&memory, "memory"), (&text, "text"), (&columns, "columns")] {
+                assert_eq!(rounded(ask(world, &query, direction).await, &query), want, "seed {seed}, {name}: {query}");
+            }
             asked += 1;
             with_results += usize::from(want.as_array().is_some_and(|series| !series.is_empty()));
         }
