@@ -299,7 +299,7 @@ settings! {
         /// Whether the header `X-Loki-Query-Limits` may tighten the limits of a query.
         pub per_request_limits_enabled: bool,
         /// Maximum concurrent queries, which share the CPU and `memory_budget`. With `auth_enabled` and more than one slot, one is reserved
-        /// for tenants with no running query.
+        /// for tenants with no running query. Rules have as many slots of their own.
         pub max_concurrent: usize,
         /// Maximum queued queries per tenant. Further queries get 429, as they do once all queued queries use a quarter of `memory_budget`.
         /// A longer queue trades rejections for latency.
