@@ -1,5 +1,9 @@
 //! The LogQL syntax tree. Built by [`crate::parse()`]; `Display` prints Loki's canonical form.
 
+mod join;
+
+pub use join::{Join, JoinKind, JoinSource, LabelPair};
+
 use crate::units::LongNumber;
 use std::time::Duration;
 
@@ -108,6 +112,12 @@ pub enum Stage {
     Drop(Vec<NamedOrMatcher>),
     /// `| keep a, b="c"`
     Keep(Vec<NamedOrMatcher>),
+    /// `| url referrer`
+    Url(String),
+    /// `| unnest items`
+    Unnest(String),
+    /// `| join ({…}) on (a)`
+    Join(Box<Join>),
 }
 
 /// A line filter with its `or` operands. Negative filters with several operands are split by the parser into one filter each.
@@ -185,6 +195,8 @@ pub enum NamedOrMatcher {
 pub enum LabelFilter {
     And(Box<LabelFilter>, Box<LabelFilter>),
     Or(Box<LabelFilter>, Box<LabelFilter>),
+    /// `any(a) = "b"`. It holds one comparison.
+    Any(Box<LabelFilter>),
     Text(Matcher),
     Number {
         name: String,
@@ -214,6 +226,17 @@ pub enum LabelFilter {
         /// Address, prefix or range as written.
         pattern: String,
     },
+}
+
+impl LabelFilter {
+    /// Whether it looks at more than labels.
+    pub fn reads_line(&self) -> bool {
+        match self {
+            Self::And(one, two) | Self::Or(one, two) => one.reads_line() || two.reads_line(),
+            Self::Any(_) => true,
+            Self::Text(_) | Self::Number { .. } | Self::Duration { .. } | Self::Bytes { .. } | Self::Ip { .. } => false,
+        }
+    }
 }
 
 /// How numbers compare. `=` and `==` are one.

@@ -2,6 +2,7 @@
 //!
 //! This is lossy: sizes are rounded, `vector` has six decimals, and the position of a range among the stages is not kept.
 
+mod join;
 mod names;
 mod pretty;
 
@@ -111,6 +112,9 @@ impl Display for Stage {
             }
             Self::Regexp(pattern) => write!(f, "| regexp {}", Quoted(pattern)),
             Self::Pattern(pattern) => write!(f, "| pattern {}", Quoted(pattern)),
+            Self::Url(name) => write!(f, "| url {name}"),
+            Self::Unnest(name) => write!(f, "| unnest {name}"),
+            Self::Join(join) => join.fmt(f),
             Self::Unpack => f.write_str("| unpack"),
             Self::LabelFilter(filter) => write!(f, "| {filter}"),
             Self::LineFormat(template) => write!(f, "| line_format {}", Quoted(template)),
@@ -181,6 +185,11 @@ impl Display for LabelFilter {
         match self {
             Self::And(left, right) => write!(f, "( {left} , {right} )"),
             Self::Or(left, right) => write!(f, "( {left} or {right} )"),
+            Self::Any(comparison) => {
+                let text = comparison.to_string();
+                let (name, rest) = text.split_at(text.find(['=', '!', '<', '>']).unwrap_or(0));
+                write!(f, "any({}){rest}", name.trim_matches('"'))
+            }
             // A pattern that has to be compiled is printed raw.
             Self::Text(Matcher { name, op: MatchOp::Regex, value }) if !value.contains('`') && !regex::simplifies(value) => {
                 write!(f, "{name}=~`{value}`")

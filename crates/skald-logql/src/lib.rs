@@ -17,5 +17,6 @@ pub mod units;
 pub use format::pretty;
 pub use mistake::{Mistake, Place, check};
 pub use parse::{
-    FILTER_DEPTH_MAX, METRIC_DEPTH_MAX, MatchersError, ParseError, TEXT_BYTES_MAX, parse, parse_matchers, without_arrangement,
+    FILTER_DEPTH_MAX, METRIC_DEPTH_MAX, MatchersError, ParseError, TEXT_BYTES_MAX, is_table_name, parse, parse_matchers, table_error,
+    without_arrangement,
 };

@@ -1,8 +1,8 @@
 //! Says where a query is wrong, and what to do about it in plain words.
 
 use crate::ast::{Expr, LogExpr};
-use crate::parse::{parse, places};
-use crate::plan::{LogPlan, Params, PlanError, plan};
+use crate::parse::{ParseError, parse, places};
+use crate::plan::{Params, PlanError, joins};
 use skald_model::Timestamp;
 use std::ops::Range;
 
@@ -68,11 +68,11 @@ pub fn check(text: &str) -> Result<Expr, Mistake> {
     };
     let expr = parse(text).map_err(|error| {
         let bytes = places::of_parse_error(text);
-        mistake(error.to_string(), parse_hint(text, &bytes, &error.message), bytes)
+        mistake(error.to_string(), own_hint(&error).unwrap_or_else(|| parse_hint(text, &bytes, &error.message)), bytes)
     })?;
     let params = Params::over(Timestamp(0), Timestamp(0));
-    let Err(error) = plan(&expr, &params) else { return Ok(expr) };
-    let fails_alone = |(stages, bytes)| LogPlan::filter(&LogExpr { matchers: Vec::new(), stages }, &params).is_err().then_some(bytes);
+    let Err(error) = joins(&expr, &params) else { return Ok(expr) };
+    let fails_alone = |(stages, bytes)| joins(&Expr::Log(LogExpr { matchers: Vec::new(), stages }), &params).is_err().then_some(bytes);
     let bytes = places::stages(text).into_iter().find_map(fails_alone).unwrap_or(0..text.len());
     Err(mistake(error.to_string(), plan_hint(&error).to_owned(), bytes))
 }
@@ -81,6 +81,13 @@ impl Place {
     fn after(text: &str) -> Self {
         Place { line: 1 + text.matches('\n').count(), column: 1 + text.chars().rev().take_while(|c| *c != '\n').count() }
     }
+}
+
+/// The errors of stages that Loki does not have say what to do, after a semicolon.
+fn own_hint(error: &ParseError) -> Option<String> {
+    let (_, advice) = error.message.split_once("; ").filter(|_| error.line > 0)?;
+    let mut letters = advice.chars();
+    Some(format!("{}{}.", letters.next()?.to_ascii_uppercase(), letters.as_str()))
 }
 
 fn parse_hint(text: &str, bytes: &Range<usize>, message: &str) -> String {
@@ -158,7 +165,9 @@ fn plan_hint(error: &PlanError) -> &'static str {
         PlanError::Regex(cause) => known_hint(cause).unwrap_or(REGEX),
         PlanError::NoSeries(_) => "This function needs series, not a number. vector(1) makes a series of a number.",
         PlanError::FieldRemoved { .. } => "Keep the field, or use the name that it has after all other stages.",
-        PlanError::NotImplemented { .. } | PlanError::ArrangedInterval | PlanError::TooManySteps => "This server cannot run the query.",
+        PlanError::NotImplemented { .. } | PlanError::ArrangedInterval | PlanError::NoPartners | PlanError::TooManySteps => {
+            "This server cannot run the query."
+        }
     }
 }
 

@@ -2,7 +2,9 @@
 
 mod arrangement;
 mod check;
+mod extension;
 mod filter;
+mod join;
 mod lexer;
 mod log;
 mod metric;
@@ -14,6 +16,7 @@ mod text;
 mod token;
 
 pub use arrangement::without_arrangement;
+pub use join::{is_table_name, table_error};
 
 use crate::ast::{Expr, Matcher};
 use skald_model::ErrorKind;

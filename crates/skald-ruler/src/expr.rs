@@ -48,8 +48,12 @@ pub(crate) fn lines_behind(expr: &MetricExpr, series: &TextMap, at: Timestamp) -
         })
     };
     let mut log = range.log.clone();
+    // A log query cannot unnest, but it can ask for the lines that have such an element.
+    let unnest = log.stages.iter().position(|stage| matches!(stage, Stage::Unnest(_)));
+    log.stages.truncate(unnest.unwrap_or(usize::MAX));
     for (name, value) in series.iter().filter(|(name, _)| !is_added_later(name)) {
-        log.stages.push(Stage::LabelFilter(LabelFilter::Text(Matcher { name: name.clone(), op: MatchOp::Equal, value: value.clone() })));
+        let filter = LabelFilter::Text(Matcher { name: name.clone(), op: MatchOp::Equal, value: value.clone() });
+        log.stages.push(Stage::LabelFilter(if unnest.is_some() { LabelFilter::Any(Box::new(filter)) } else { filter }));
     }
     // A window includes its end and not its start.
     let end = Timestamp(at.0.saturating_sub(range.offset_nanos).saturating_add(1));

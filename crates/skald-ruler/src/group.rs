@@ -4,7 +4,7 @@ use crate::Finding;
 use crate::yaml::read;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skald_logql::ast::Expr;
-use skald_logql::plan::{Params, plan};
+use skald_logql::plan::{Params, joins};
 use skald_logql::template::{Dialect, LabelMap, Subject, Template};
 use skald_logql::units::{format_duration, parse_duration};
 use skald_model::Timestamp;
@@ -231,7 +231,7 @@ fn wrong_expression(text: &str) -> Option<String> {
     if !matches!(expr, Expr::Metric(_)) {
         return Some("it gives lines, and a rule needs numbers: count_over_time, rate, …".to_owned());
     }
-    plan(&expr, &Params::over(Timestamp(0), Timestamp(1))).err().map(|error| error.to_string())
+    joins(&expr, &Params::over(Timestamp(0), Timestamp(1))).err().map(|error| error.to_string())
 }
 
 /// The labels of a recording rule need not be templates: Prometheus takes them as text.

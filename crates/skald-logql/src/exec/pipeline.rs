@@ -1,23 +1,21 @@
 use super::batch::{Batch, Selection, Stats};
 use super::decolorize::decolorize;
-use super::filters::label_filter::{Condition, LabelItem, Test};
+use super::filters::label_filter::{LabelItem, Test};
 use super::filters::line_filter::LineMatcher;
 use super::filters::probe::Probe;
-use super::format::{LabelFormatter, LineFormatter, Origin};
+use super::format::Origin;
 use super::parsers::extract::{Extractor, PutBuffers, extract_keys, extract_paths};
 use super::parsers::json::{self, JsonBuffers};
-use super::parsers::json_path::PathPart;
-use super::parsers::logfmt::{self, LogfmtBuffers, LogfmtOptions};
-use super::parsers::text_parser::{PatternParser, RegexpParser};
-use super::parsers::unpack;
+use super::parsers::logfmt::{self, LogfmtBuffers};
+use super::parsers::{unpack, url};
 use super::profile::{Profile, ProfileClock};
 use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
 use super::vectors::flag;
-use super::{Direction, Goal, ImpliedFilter, StreamTest, VectorPlan, Vectors};
+use super::{Direction, Goal, ImpliedFilter, Step, StreamTest, VectorPlan, Vectors};
 use crate::template::Template;
 use skald_model::{Column, Labels, Timestamp};
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 /// Steps that an entry goes through between two checks of its bounds.
@@ -80,109 +78,6 @@ impl Columns {
                 }
             }
         }
-    }
-}
-
-/// One step that works on the labels of single entries.
-#[derive(Debug, Clone)]
-pub(crate) enum Step {
-    Filter(Condition),
-    Json,
-    /// Label and path of each value.
-    JsonPaths(Vec<(String, Vec<PathPart>)>),
-    Logfmt(LogfmtOptions),
-    /// Label and key of each value.
-    LogfmtKeys {
-        strict: bool,
-        keys: Vec<(String, String)>,
-    },
-    Regexp(RegexpParser),
-    Pattern(PatternParser),
-    Unpack,
-    Decolorize,
-    LineFormat(Box<LineFormatter>),
-    LabelFormat(LabelFormatter),
-    /// A line filter after a step that changes lines.
-    Line(LineMatcher),
-    Drop(Vec<LabelItem>),
-    Keep(Vec<LabelItem>),
-}
-
-impl Step {
-    /// Whether it reads labels from the line.
-    pub(crate) fn is_parser(&self) -> bool {
-        matches!(
-            self,
-            Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Regexp(_) | Step::Pattern(_) | Step::Unpack
-        )
-    }
-
-    /// The labels that a parser's expressions or pattern name.
-    pub(crate) fn named_labels(&self) -> Vec<&str> {
-        match self {
-            Step::JsonPaths(paths) => paths.iter().map(|(name, _)| name.as_str()).collect(),
-            Step::LogfmtKeys { keys, .. } => keys.iter().map(|(name, _)| name.as_str()).collect(),
-            Step::Pattern(pattern) => pattern.labels().collect(),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Whether it is a parser that sets this label even if an earlier one has.
-    pub(crate) fn overwrites(&self, name: &str) -> bool {
-        !matches!(self, Step::Pattern(_)) && self.named_labels().contains(&name)
-    }
-
-    /// Whether it is a `drop` or `keep` that concerns more than errors.
-    pub(crate) fn removes_labels(&self) -> bool {
-        matches!(self, Step::Keep(_)) || matches!(self, Step::Drop(items) if !items.iter().all(LabelItem::is_of_error))
-    }
-
-    /// Whether it may remove this label, or one that has forced a suffix on it.
-    pub(crate) fn may_remove(&self, name: &str) -> bool {
-        match self {
-            _ if names_error(name) => false,
-            Step::Drop(items) => items.iter().any(|item| item.name.trim_end_matches(EXTRACTED) == name.trim_end_matches(EXTRACTED)),
-            Step::Keep(items) => name.ends_with(EXTRACTED) || !items.iter().any(|item| item.name == name && item.takes_any()),
-            _ => false,
-        }
-    }
-
-    pub(crate) fn is_strict(&self) -> bool {
-        matches!(self, Step::Logfmt(LogfmtOptions { strict: true, .. }) | Step::LogfmtKeys { strict: true, .. })
-    }
-
-    /// Whether it may change the line.
-    pub(crate) fn changes_line(&self) -> bool {
-        matches!(self, Step::Unpack | Step::Decolorize | Step::LineFormat(_))
-    }
-
-    /// Whether it looks at the line.
-    pub(crate) fn reads_line(&self) -> bool {
-        let by_template = matches!(self, Step::LabelFormat(format) if format.templates().any(Template::sees_line));
-        by_template || self.is_parser() || self.changes_line() || matches!(self, Step::Line(_))
-    }
-
-    /// Whether its result may depend on the current time.
-    fn sees_clock(&self) -> bool {
-        match self {
-            Step::LineFormat(format) => format.template().sees_clock(),
-            Step::LabelFormat(format) => format.templates().any(Template::sees_clock),
-            _ => false,
-        }
-    }
-
-    /// The total [`crate::regex::cost`] of the patterns in its templates.
-    pub(crate) fn template_cost(&self) -> usize {
-        match self {
-            Step::LineFormat(format) => format.template().regex_cost(),
-            Step::LabelFormat(format) => format.templates().map(Template::regex_cost).sum(),
-            _ => 0,
-        }
-    }
-
-    /// Whether it reads more than an entry's labels.
-    fn reads_entry(&self) -> bool {
-        self.reads_line() || matches!(self, Step::LabelFormat(_))
     }
 }
 
@@ -313,6 +208,12 @@ impl Scratch {
         self.row.heap_bytes() + self.line.capacity() + line.capacity() + json.heap_bytes() + logfmt.heap_bytes() + put.heap_bytes()
     }
 
+    /// Sets what [`Scratch::line`] gives in place of the original.
+    pub(crate) fn set_changed_line(&mut self, line: Option<&[u8]>) {
+        self.line_changed = line.is_some();
+        line.unwrap_or_default().clone_into(&mut self.line);
+    }
+
     /// Length of the last processed line, if a step changed it.
     pub(crate) fn changed_line_len(&self) -> Option<usize> {
         self.line_changed.then_some(self.line.len())
@@ -409,7 +310,8 @@ impl Pipeline {
 
     /// Whether every entry passes, regardless of content.
     pub fn passes_everything(&self) -> bool {
-        self.parts.line_filters.is_empty() && !self.parts.steps.iter().any(|step| matches!(step, Step::Filter(_) | Step::Line(_)))
+        self.parts.line_filters.is_empty()
+            && !self.parts.steps.iter().any(|step| step.tests_labels() || matches!(step, Step::Line(_) | Step::Unnest(_)))
     }
 
     /// Whether its result may depend on the current time.
@@ -471,17 +373,23 @@ impl Pipeline {
     /// Runs the steps from `first` on over one entry; false drops it.
     pub(crate) fn run_steps(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         scratch.begin_steps(entry.line);
+        self.run_some(first..self.parts.steps.len(), entry, scratch)
+    }
+
+    /// Goes on with some steps of an entry.
+    #[inline]
+    pub(crate) fn run_some(&self, steps: Range<usize>, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         if scratch.profile.is_some() {
-            return self.run_steps_profiled(first, entry, scratch);
+            return self.run_steps_profiled(steps, entry, scratch);
         }
-        let mut steps = self.parts.steps[first..].iter().enumerate();
+        let mut steps = self.parts.steps[steps].iter().enumerate();
         steps.all(|(at, step)| (at % STEPS_PER_CHECK > 0 || entry.bounds.check(0).is_ok()) && self.run_step(step, entry, scratch))
     }
 
     /// Like `run_steps`, but profiles each step.
-    fn run_steps_profiled(&self, first: usize, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
+    fn run_steps_profiled(&self, steps: Range<usize>, entry: Origin<'_>, scratch: &mut Scratch) -> bool {
         let Some(mut profile) = scratch.profile.take() else { return false };
-        let passes = self.parts.steps.iter().enumerate().skip(first).all(|(at, step)| {
+        let passes = self.parts.steps[..steps.end].iter().enumerate().skip(steps.start).all(|(at, step)| {
             let since = profile.now();
             let passes = entry.bounds.check(0).is_ok() && self.run_step(step, entry, scratch);
             profile.add(self.stage_of(at), 1, usize::from(passes), since);
@@ -504,7 +412,7 @@ impl Pipeline {
         let line = if *line_changed { changed.as_slice() } else { entry.line };
         match step {
             Step::Filter(condition) => {
-                if !condition.eval(row) {
+                if !condition.eval(row, &[line, entry.line][..1 + usize::from(*line_changed)]) {
                     return false;
                 }
             }
@@ -579,6 +487,9 @@ impl Pipeline {
             Step::LogfmtKeys { strict, keys } => extract_keys(*strict, keys, line, row, &mut parsers.logfmt),
             Step::Drop(items) => LabelItem::drop_all(items, row),
             Step::Keep(items) => LabelItem::keep_only(items, row),
+            Step::Url(label) => url::extract(label, row, &mut parsers.line),
+            Step::Join(join) => return join.run(row, entry.timestamp, &mut parsers.line),
+            Step::Unnest(_) => unreachable!("only range aggregations have it, and they run the steps around it"),
         }
         true
     }

@@ -18,12 +18,6 @@ impl ProfileClock {
     }
 }
 
-impl PartialEq for ProfileClock {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
-}
-
 impl fmt::Debug for ProfileClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ProfileClock")

@@ -46,7 +46,7 @@ pub enum Category {
 /// The labels of one entry on its way through a pipeline.
 ///
 /// Names and values share one buffer, which is reused for the next entry.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct RowLabels {
     stream: Labels,
     /// Stream labels that were dropped or renamed, as indices into the stream's sorted labels.
@@ -59,6 +59,8 @@ pub struct RowLabels {
     text: Vec<u8>,
     error: Option<Cow<'static, str>>,
     details: Option<String>,
+    /// The name of each array that was unnested into an object, and that object.
+    unnested: Vec<(Range<u32>, Range<u32>)>,
 }
 
 #[derive(Debug, Clone)]
@@ -81,6 +83,7 @@ impl Default for RowLabels {
             text: Vec::new(),
             error: None,
             details: None,
+            unnested: Vec::new(),
         }
     }
 }
@@ -101,6 +104,31 @@ impl RowLabels {
         self.text.clear();
         self.error = None;
         self.details = None;
+        self.unnested.clear();
+    }
+
+    /// Goes back to an earlier copy of this entry. Its text is only ever appended to.
+    pub(crate) fn restore(&mut self, earlier: &RowLabels) {
+        self.masked.clone_from(&earlier.masked);
+        self.slots.clone_from(&earlier.slots);
+        self.index.clone_from(&earlier.index);
+        self.room = earlier.room;
+        self.text.truncate(earlier.text.len());
+        self.error.clone_from(&earlier.error);
+        self.details.clone_from(&earlier.details);
+        self.unnested.truncate(earlier.unnested.len());
+    }
+
+    pub(crate) fn push_unnested(&mut self, array: &str, object: &[u8]) {
+        let [array, object] = [array.as_bytes(), object].map(|bytes| {
+            self.text.extend_from_slice(bytes);
+            (self.text.len() - bytes.len()) as u32..self.text.len() as u32
+        });
+        self.unnested.push((array, object));
+    }
+
+    pub(crate) fn unnested(&self) -> impl DoubleEndedIterator<Item = (&[u8], &[u8])> {
+        self.unnested.iter().map(|(array, object)| (self.bytes(array), self.bytes(object)))
     }
 
     /// Gives the entry the room that its stored line earns it. Call it before the first stage.
@@ -244,6 +272,15 @@ impl RowLabels {
             self.remove_slot(at);
         }
         self.push(&[name], value, Category::Parsed);
+    }
+
+    /// Sets a label that `url`, `unnest` or `join` has made, unless it is empty. If the entry has the name already, it gets the suffix.
+    pub(crate) fn add_derived(&mut self, name: &str, value: &[u8]) {
+        match self.get(name) {
+            _ if value.is_empty() => {}
+            Some(_) => self.set_parsed([name, EXTRACTED].concat().as_bytes(), value),
+            None => self.set_parsed(name.as_bytes(), value),
+        }
     }
 
     /// Sets a label that vectors have found. The entry must not have it yet, except from its stream.

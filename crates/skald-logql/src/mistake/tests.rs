@@ -74,7 +74,7 @@ proptest! {
         pieces in prop::collection::vec(prop::sample::select(PIECES), 0..7),
     ) {
         let text = format!("{}{}", if begins_well { PIECES[0] } else { "" }, pieces.concat());
-        let planned = |expr| plan(&expr, &Params::over(Timestamp(0), Timestamp(0))).map(drop).map_err(|error| error.to_string());
+        let planned = |expr| joins(&expr, &Params::over(Timestamp(0), Timestamp(0))).map(drop).map_err(|error| error.to_string());
         let (want, found) = (parse(&text).map_err(|error| error.to_string()).and_then(planned), check(&text).err());
         prop_assert_eq!(found.as_ref().map(|mistake| mistake.message.clone()), want.err());
         let is_within = |Mistake { start, end, hint, .. }| start <= end && end <= Place::after(&text) && hint.ends_with('.');

@@ -1,4 +1,4 @@
-//! The stages that Loki does not have: `dedup`, `sort` and `context`.
+//! The stages that work on a whole result: `dedup`, `sort` and `context`.
 //!
 //! They reserve no word. Each begins with two tokens with which no stage of Loki's begins, so `| dedup="x"` is still a label filter.
 
@@ -46,6 +46,9 @@ impl<'a> Parser<'a> {
             ("context", Some(TokenKind::Identifier | TokenKind::Number)) => Self::context,
             _ => return Ok(false),
         };
+        if self.subquery_depth > 0 {
+            return self.refuse("the subquery of a join cannot have dedup, sort or context; to choose one partner, use take or take first");
+        }
         self.take()?;
         let stage = rest(self)?;
         self.peek()?;
@@ -97,15 +100,6 @@ impl<'a> Parser<'a> {
         }
         let lines = self.take()?.text.parse().ok().filter(|lines| *lines <= CONTEXT_MAX);
         lines.ok_or_else(|| ParseError::new(format!("context takes a whole number of lines from 0 to {CONTEXT_MAX}")))
-    }
-
-    /// Takes the identifier `name`, in any case, if it comes next.
-    fn accept_name(&mut self, name: &str) -> Result<bool, ParseError> {
-        let is_next = *self.peek()? == TokenKind::Identifier && self.peek_two()?.0.eq_ignore_ascii_case(name);
-        if is_next {
-            self.take()?;
-        }
-        Ok(is_next)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Checks that the grammar cannot express.
 
 use super::ParseError;
-use crate::ast::{ArrangedLog, Expr, LogExpr, MatchOp, Matcher, MetricExpr, RangeAggregation, RangeOp};
+use crate::ast::{Expr, LogExpr, MatchOp, Matcher, RangeAggregation, RangeOp};
 use crate::regex::{self, Flags};
 use crate::units::format_float;
 use std::collections::HashSet;
@@ -105,23 +105,7 @@ fn takes_unwrap(op: RangeOp) -> Unwrapped {
 
 /// Rejects a query with a selector that could match every stream.
 pub(super) fn selectors(expr: &Expr) -> Result<(), ParseError> {
-    match expr {
-        Expr::Log(log) | Expr::Arranged(ArrangedLog { log, .. }) => selector(log),
-        Expr::Metric(metric) => metric_selectors(metric),
-    }
-}
-
-fn metric_selectors(expr: &MetricExpr) -> Result<(), ParseError> {
-    match expr {
-        MetricExpr::Range(range) => selector(&range.log),
-        MetricExpr::Vector(vector) => metric_selectors(&vector.inner),
-        MetricExpr::Binary(binary) => {
-            metric_selectors(&binary.left)?;
-            metric_selectors(&binary.right)
-        }
-        MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => Ok(()),
-        MetricExpr::LabelReplace(replace) => metric_selectors(&replace.inner),
-    }
+    expr.logs().into_iter().try_for_each(selector)
 }
 
 fn selector(log: &LogExpr) -> Result<(), ParseError> {

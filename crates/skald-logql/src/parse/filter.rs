@@ -38,8 +38,7 @@ impl Parser<'_> {
                 waiting.push(PendingOperator::Parenthesis);
                 open += 1;
             }
-            let name = self.demand_identifier(&["IDENTIFIER", "("])?;
-            let mut filter = Filter { filter: self.predicate(name)?, depth: 1 };
+            let mut filter = Filter { filter: self.condition()?, depth: 1 };
             while open > 0 && self.accept(")")? {
                 open -= 1;
                 filter = join(&mut waiting, filter, &[Connective::And, Connective::Or, Connective::Comma])?;
@@ -63,6 +62,16 @@ impl Parser<'_> {
     fn finish(&mut self, mut waiting: Vec<PendingOperator>, last: Filter) -> Result<LabelFilter, ParseError> {
         let whole = join(&mut waiting, last, &[Connective::And, Connective::Or, Connective::Comma])?;
         if waiting.is_empty() { Ok(whole.filter) } else { self.unexpected(&[]) }
+    }
+
+    fn condition(&mut self) -> Result<LabelFilter, ParseError> {
+        let name = self.demand_identifier(&["IDENTIFIER", "("])?;
+        if name.eq_ignore_ascii_case("any") && self.accept("(")? {
+            let array = self.ordinary_label()?;
+            self.demand(")", &[")"])?;
+            return Ok(LabelFilter::Any(Box::new(self.predicate(array)?)));
+        }
+        self.predicate(name)
     }
 
     /// Parses the rest of a condition after the label name.

@@ -53,6 +53,10 @@ impl<'a> Lexer<'a> {
         self.rest.len()
     }
 
+    pub fn line(&self) -> usize {
+        self.at.line
+    }
+
     fn advance(&mut self, bytes: usize) -> &'a str {
         let (taken, rest) = self.rest.split_at(bytes);
         for c in taken.chars() {

@@ -86,7 +86,10 @@ impl Parser<'_> {
         if in_range && self.accept("unwrap")? {
             return Ok(ParsedStage::Unwrap);
         }
-        let stage = self.piped_stage()?;
+        let stage = match self.extension(stages, in_range)? {
+            Some(stage) => stage,
+            None => self.piped_stage()?,
+        };
         stages.push(stage);
         Ok(ParsedStage::Stage)
     }

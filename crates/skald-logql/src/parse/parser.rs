@@ -23,6 +23,10 @@ pub(super) struct Parser<'a> {
     pub arrangement: Vec<Arranging>,
     /// If set, arranging stages are allowed in any pipeline, and their places are noted here as the bytes left at their start and end.
     pub skipped: Option<Vec<(usize, usize)>>,
+    /// The joins so far.
+    pub joins: usize,
+    /// How many subqueries lie around the next token.
+    pub subquery_depth: usize,
 }
 
 impl<'a> Parser<'a> {
@@ -36,6 +40,8 @@ impl<'a> Parser<'a> {
             judges_regexes: true,
             arrangement: Vec::new(),
             skipped: None,
+            joins: 0,
+            subquery_depth: 0,
         }
     }
 
@@ -128,6 +134,28 @@ impl<'a> Parser<'a> {
             message.push_str(name);
         }
         Err(ParseError::at(token.at, message))
+    }
+
+    /// Fails at the next token, which is right by the grammar but cannot be used.
+    pub fn refuse<T>(&mut self, why: impl Into<String>) -> Result<T, ParseError> {
+        self.peek()?;
+        let at = self.ahead.as_ref().expect("just looked at").at;
+        Err(ParseError { line: if at.line == 0 { self.lexer.line() } else { at.line }, ..ParseError::at(at, why) })
+    }
+
+    /// Whether the next token is `name`, in any case. It need not be reserved.
+    pub fn at_name(&mut self, name: &str) -> Result<bool, ParseError> {
+        self.peek()?;
+        Ok(self.ahead.as_ref().is_some_and(|token| token.text.eq_ignore_ascii_case(name)))
+    }
+
+    /// Takes `name`, in any case, if it comes next.
+    pub fn accept_name(&mut self, name: &str) -> Result<bool, ParseError> {
+        let is_next = self.at_name(name)?;
+        if is_next {
+            self.take()?;
+        }
+        Ok(is_next)
     }
 
     /// Adds a regular expression's parse and compile cost to the query's total, and fails if that is too high.

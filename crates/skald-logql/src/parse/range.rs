@@ -151,7 +151,14 @@ impl Parser<'_> {
         };
         let mut filters = Vec::new();
         while self.accept("|")? {
-            filters.push(self.label_filter()?);
+            if self.extension(&[], true)?.is_some() {
+                return self.refuse("only comparisons of labels can follow unwrap; move the last stage before it");
+            }
+            let filter = self.label_filter()?;
+            if filter.reads_line() {
+                return self.refuse("only comparisons of labels can follow unwrap; move the last filter before it");
+            }
+            filters.push(filter);
         }
         Ok(Unwrap { label, conversion, filters })
     }

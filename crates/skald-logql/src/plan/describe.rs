@@ -4,7 +4,7 @@ use super::metric::Node;
 use super::rewrite::{Rewrite, Rewrites};
 use super::{ArrangedPlan, Direction, LogPlan, MetricPlan, Plan};
 use crate::ast::{Arranging, Expr, MetricExpr, RangeAggregation};
-use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse, StageRuns};
+use crate::exec::{Columns, LineNeed, Pipeline, PlannedStage, Selector, SeriesKey, SeriesUse, StageRuns, Subquery};
 use crate::units::format_fixed;
 use skald_model::TimeRange;
 
@@ -120,6 +120,12 @@ impl LogPlan {
         let (context, others): (Vec<_>, Vec<_>) = arrangement.iter().partition(|stage| matches!(stage, Arranging::Context(_)));
         let limit = Operator::new("limit", vec![others.into_iter().fold(read, above)]);
         context.into_iter().fold(limit.text("entries", self.limit().to_string()).text("order", order), above)
+    }
+}
+
+impl Subquery {
+    pub fn describe(&self) -> Operator {
+        Operator::new("select", Vec::new()).reads(0, &self.selector, self.range, &self.pipeline, Rewrites::NONE)
     }
 }
 

@@ -27,6 +27,8 @@ pub enum PlanError {
     FieldRemoved { stage: &'static str, field: String, remover: String },
     #[error("dedup, sort and context cannot be combined with interval")]
     ArrangedInterval,
+    #[error("join needs a server, which reads its source")]
+    NoPartners,
     /// More steps than a query may have.
     #[error("exceeded maximum resolution of 11,000 points per time series. Try increasing the value of the step parameter")]
     TooManySteps,
@@ -39,6 +41,7 @@ impl PlanError {
             Self::Stage { .. }
             | Self::Regex(_)
             | Self::TooManySteps
+            | Self::NoPartners
             | Self::NoSeries(_)
             | Self::FieldRemoved { .. }
             | Self::ArrangedInterval => ErrorKind::InvalidInput,

@@ -17,7 +17,7 @@ impl FragmentOf<'_> {
     /// The leaf's [`fragment`](crate::exec::RangeLeaf::fragment). Includes the pipeline's hints, and uses `Debug` output because the
     /// canonical form rounds some numbers.
     pub(super) fn text(&self, pipeline: &Pipeline, rewrites: Rewrites) -> Option<Arc<str>> {
-        if pipeline.sees_clock() {
+        if pipeline.sees_clock() || self.stages.iter().any(|stage| matches!(stage, Stage::Join(_))) {
             return None;
         }
         let FragmentOf { matchers, stages, unwrap, key, value, windows } = self;

@@ -62,7 +62,7 @@ fn required(stages: &[Stage], steps: &[Step], unwrap: Option<&Unwrap>, groups: &
         match step {
             Step::LineFormat(format) => format.template().fields().iter().for_each(|name| add(name)),
             Step::LabelFormat(format) => format.templates().flat_map(|template| template.fields()).for_each(|name| add(name)),
-            _ => {}
+            _ => step.inputs().iter().for_each(|name| add(name)),
         }
     }
     if let Some(unwrap) = unwrap {
@@ -78,6 +78,7 @@ fn each_name(filter: &LabelFilter, visit: &mut impl FnMut(&str)) {
             each_name(a, visit);
             each_name(b, visit);
         }
+        LabelFilter::Any(comparison) => each_name(comparison, visit),
         LabelFilter::Text(matcher) => visit(&matcher.name),
         LabelFilter::Number { name, .. }
         | LabelFilter::Duration { name, .. }
@@ -86,10 +87,10 @@ fn each_name(filter: &LabelFilter, visit: &mut impl FnMut(&str)) {
     }
 }
 
-/// The first filter of each name that is neither `and` nor `or`.
+/// The first filter of each name that is neither `and` nor `or`, up to a stage that derives labels from others.
 fn early_filters(stages: &[Stage]) -> Result<Vec<(String, Test)>, PlanError> {
     let (mut early, mut known) = (Vec::new(), HashSet::new());
-    for stage in stages {
+    for stage in stages.iter().take_while(|stage| !matches!(stage, Stage::Url(_) | Stage::Unnest(_) | Stage::Join(_))) {
         let Stage::LabelFilter(filter) = stage else { continue };
         let mut is_early = !matches!(filter, LabelFilter::And(..) | LabelFilter::Or(..));
         each_name(filter, &mut |name| is_early &= !known.contains(name));

@@ -36,7 +36,7 @@ impl LogPlan {
         let _regexes = QueryScope::enter();
         let selector = Selector::compile(&log.matchers).map_err(PlanError::Regex)?;
         let needs = RequiredColumns { lines: LineNeed::Bytes, columns };
-        let pipeline = stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)?;
+        let pipeline = stages::compile(&log.stages, None, UsedLabels::All, needs, params)?;
         let stops_at_limit = params.rewrites.has(Rewrite::StopAtLimit);
         let pipeline = if stops_at_limit { pipeline } else { pipeline.with_goal(Goal::Decide(field)) };
         let (range, direction, limit, profile) = (params.log_range(), params.direction, params.limit, params.profile.clone());
@@ -58,7 +58,7 @@ impl LogPlan {
     pub fn filter(log: &LogExpr, params: &Params) -> Result<Pipeline, PlanError> {
         let _regexes = QueryScope::enter();
         let needs = RequiredColumns { lines: LineNeed::None, columns: Columns::Names(BTreeSet::new()) };
-        stages::compile(&log.stages, None, params.now, UsedLabels::All, needs, params.rewrites)
+        stages::compile(&log.stages, None, UsedLabels::All, needs, params)
     }
 
     /// Set if the query has an interval. Pass the timestamps it chooses to [`LogPlan::at`].

@@ -1,15 +1,15 @@
 use super::fragment::FragmentOf;
 use super::hints::UsedLabels;
-use super::rewrite::{self, LeafGrouping, Rewrite, Rewrites};
+use super::rewrite::{self, LeafGrouping, Rewrite};
 use super::{Params, PlanError, stages};
 use crate::ast::{
     BinaryExpr, BinaryOp, Grouping, LabelFilter, MatchOp, Matcher, MetricExpr, RangeAggregation, RangeOp, Stage, VectorAggregation,
     VectorMatching, VectorOp,
 };
 use crate::exec::{
-    Account, Bounds, EvalError, Goal, LabelSet, LeafState, LeafValue, LineNeed, MetricResult, ProfileClock, RangeLeaf, Replacer,
-    RequiredColumns, SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar,
-    join, result, scalar_result,
+    Account, Bounds, EvalError, Goal, LabelSet, LeafState, LeafValue, LineNeed, MetricResult, RangeLeaf, Replacer, RequiredColumns,
+    SampleFold, Selector, SeriesKey, SeriesUse, StepVectors, Steps, Unbounded, Windows, aggregate, apply, apply_scalar, join, result,
+    scalar_result,
 };
 use crate::regex::QueryScope;
 use skald_model::Timestamp;
@@ -79,10 +79,8 @@ impl MetricPlan {
             Some(step) => Steps::range(params.start, params.end, step).ok_or(PlanError::TooManySteps)?,
         };
         let instant = params.step.is_none_or(|step| step.is_zero());
-        let Params { max_series: series_max, now, rewrites, .. } = *params;
-        let profile = params.profile.clone();
         let mut builder =
-            Builder { steps, profile, leaves: Vec::new(), uses: Vec::new(), sums: Vec::new(), template_cost: 0, series_max, now, rewrites };
+            Builder { steps, params: params.clone(), leaves: Vec::new(), uses: Vec::new(), sums: Vec::new(), template_cost: 0 };
         let regexes = QueryScope::enter();
         let root = builder.node(expr, true)?;
         Ok(MetricPlan {
@@ -221,15 +219,13 @@ fn sorts(expr: &MetricExpr) -> bool {
 
 struct Builder {
     steps: Steps,
-    profile: Option<ProfileClock>,
+    /// Without the partners of the leaves so far.
+    params: Params,
     leaves: Vec<Arc<RangeLeaf>>,
     uses: Vec<SeriesUse>,
     sums: Vec<bool>,
     /// Total cost of the patterns in templates so far.
     template_cost: usize,
-    series_max: usize,
-    now: Timestamp,
-    rewrites: Rewrites,
 }
 
 impl Builder {
@@ -267,8 +263,8 @@ impl Builder {
         }
         let inner = Box::new(self.node(&vector.inner, false)?);
         if let Node::Leaf(leaf) = *inner {
-            let top = rewrite::top_of(self.rewrites.has(Rewrite::TopAtLeaf), vector).map(SeriesUse::Top);
-            let number = rewrite::only_counts(self.rewrites.has(Rewrite::CountAtLeaf), vector).then_some(SeriesUse::Number);
+            let top = rewrite::top_of(self.params.rewrites.has(Rewrite::TopAtLeaf), vector).map(SeriesUse::Top);
+            let number = rewrite::only_counts(self.params.rewrites.has(Rewrite::CountAtLeaf), vector).then_some(SeriesUse::Number);
             self.uses[leaf] = top.or(number).unwrap_or(SeriesUse::All);
         }
         Ok(Node::Aggregate { op: vector.op, parameter: vector.parameter, grouping: vector.grouping.clone(), inner })
@@ -281,7 +277,7 @@ impl Builder {
 
     /// Plans a leaf. `sum` is the grouping of a `sum` directly above it; `Some(None)` is an ungrouped sum.
     fn leaf(&mut self, range: &RangeAggregation, sum: Option<Option<&Grouping>>, is_root: bool) -> Result<Node, PlanError> {
-        let on = |rewrite| self.rewrites.has(rewrite);
+        let on = |rewrite| self.params.rewrites.has(rewrite);
         let value = leaf_value(range)?;
         let LeafGrouping { wanted, key, sum_above } = LeafGrouping::new(on(Rewrite::SumAtLeaf), range, sum);
         let lines = if value.counts_bytes() { LineNeed::Lengths } else { LineNeed::None };
@@ -290,20 +286,20 @@ impl Builder {
         let mut columns = key.columns();
         unwrap.iter().for_each(|unwrap| unwrap.each_name(&mut |name| columns.add(name)));
         let wanted = if let Some(SeriesKey::By(names)) = &wanted { UsedLabels::Groups(names) } else { UsedLabels::All };
-        let pipeline =
-            stages::compile(log_stages, range.unwrap.as_ref(), self.now, wanted, RequiredColumns { lines, columns }, self.rewrites)?;
+        let pipeline = stages::compile(log_stages, range.unwrap.as_ref(), wanted, RequiredColumns { lines, columns }, &self.params)?;
+        self.params.partners.drain(..range.log.joins().count());
         self.template_cost += pipeline.template_cost();
         stages::patterns_fit(self.template_cost)?;
         let selector = Selector::compile(&range.log.matchers).map_err(PlanError::Regex)?;
         let length = i64::try_from(range.range.as_nanos()).unwrap_or(i64::MAX);
         let windows = Windows { steps: self.steps, range: length, offset: range.offset_nanos };
-        let series_max = if is_root && !sum_above { self.series_max } else { INNER_SERIES_MAX };
+        let series_max = if is_root && !sum_above { self.params.max_series } else { INNER_SERIES_MAX };
         let goal = Goal::Count { key: &key, unwrap: unwrap.as_ref(), counts_bytes: value.counts_bytes() };
         let pipeline = if on(Rewrite::SeriesByColumn) { pipeline.with_goal(goal) } else { pipeline };
         let counts_runs = rewrite::counts_runs(on(Rewrite::CountsFromDirectory), &pipeline, unwrap.as_ref());
         let parts =
             FragmentOf { matchers: &range.log.matchers, stages: log_stages, unwrap: range.unwrap.as_ref(), key: &key, value, windows };
-        let fragment = parts.text(&pipeline, self.rewrites);
+        let fragment = parts.text(&pipeline, self.params.rewrites);
         self.leaves.push(Arc::new(RangeLeaf {
             selector,
             pipeline,
@@ -314,7 +310,7 @@ impl Builder {
             series_max,
             fragment,
             counts_runs,
-            profile: self.profile.clone(),
+            profile: self.params.profile.clone(),
         }));
         self.uses.push(SeriesUse::All);
         self.sums.push(sum.is_some() && !sum_above);
@@ -375,11 +371,9 @@ fn leaf_value(range: &RangeAggregation) -> Result<LeafValue, PlanError> {
 fn without_idle_formats(stages: &[Stage], value: LeafValue) -> Vec<Stage> {
     let mut kept = stages.to_vec();
     if !value.counts_bytes() {
-        let looks = |stage: &Stage| {
-            !matches!(
-                stage,
-                Stage::LabelFilter(_) | Stage::LineFormat(_) | Stage::LabelFormat(_) | Stage::Decolorize | Stage::Drop(_) | Stage::Keep(_)
-            )
+        let looks = |stage: &Stage| match stage {
+            Stage::LabelFilter(filter) => filter.reads_line(),
+            _ => !matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_) | Stage::Decolorize | Stage::Drop(_) | Stage::Keep(_)),
         };
         let last = kept.iter().rposition(looks).map_or(0, |at| at + 1);
         let mut at = 0;

@@ -5,6 +5,7 @@ mod describe;
 mod error;
 mod fragment;
 mod hints;
+mod join;
 mod log;
 mod metric;
 mod prefilter;
@@ -16,15 +17,17 @@ mod stages;
 mod tests;
 
 use crate::ast::Expr;
-use crate::exec::ProfileClock;
+use crate::exec::{Partners, ProfileClock};
 use serde::{Deserialize, Serialize};
 use skald_model::{TimeRange, Timestamp};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::exec::Direction;
 pub use arranged::ArrangedPlan;
 pub use describe::{Operator, Property};
 pub use error::PlanError;
+pub use join::joins;
 pub use log::LogPlan;
 pub use metric::MetricPlan;
 pub use prefilter::Prefilter;
@@ -33,7 +36,7 @@ pub use quick::is_quick;
 pub use rewrite::{Rewrite, Rewrites};
 
 /// A query's time range, limits and options.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Params {
     /// Inclusive start of a log query, or the first step of a metric query.
     pub start: Timestamp,
@@ -54,6 +57,8 @@ pub struct Params {
     pub profile: Option<ProfileClock>,
     /// The enabled optimisations.
     pub rewrites: Rewrites,
+    /// One for each of the query's [`joins`].
+    pub partners: Vec<Arc<Partners>>,
 }
 
 impl Params {
@@ -70,6 +75,7 @@ impl Params {
             now: start,
             profile: None,
             rewrites: Rewrites::ALL,
+            partners: Vec::new(),
         }
     }
 }

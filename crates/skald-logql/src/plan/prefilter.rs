@@ -19,7 +19,8 @@ impl Pipeline {
     /// The stages from which [`Prefilter::parse`] makes its filters. Line filters come first, since release 0.3 reads no further.
     pub fn prefilter_text(&self) -> String {
         let steps = self.steps();
-        let plain = steps.iter().take_while(|step| !step.changes_line() && !matches!(step, Step::LabelFormat(_))).count();
+        let plain =
+            steps.iter().take_while(|step| !step.changes_line() && !step.has_inputs() && !matches!(step, Step::LabelFormat(_))).count();
         let usable = if self.implied_filters().next().is_some() { plain } else { self.texts(&[StageRuns::ByColumn]).count() };
         let useful = steps[..usable].iter().rposition(|step| matches!(step, Step::Filter(_))).map_or(0, |last| last + 1);
         let of_steps = self.texts(&[StageRuns::ByColumn, StageRuns::ByRow]).take(useful);

@@ -28,17 +28,24 @@ fn log(expr: &LogExpr) -> bool {
 
 fn stage(stage: &Stage) -> bool {
     match stage {
-        Stage::Json(_) | Stage::Logfmt { .. } | Stage::Pattern(_) | Stage::Unpack | Stage::Decolorize => true,
+        Stage::Json(_)
+        | Stage::Logfmt { .. }
+        | Stage::Pattern(_)
+        | Stage::Unpack
+        | Stage::Decolorize
+        | Stage::Url(_)
+        | Stage::Unnest(_) => true,
         Stage::LineFilter(filter) => matches!(filter.op, LineOp::Contains | LineOp::NotContains) && filter.operands.len() == 1,
         Stage::LabelFilter(filter) => label_filter(filter),
         Stage::Drop(items) | Stage::Keep(items) => items.iter().all(|item| matches!(item, NamedOrMatcher::Name(_))),
-        Stage::Regexp(_) | Stage::LineFormat(_) | Stage::LabelFormat(_) => false,
+        Stage::Regexp(_) | Stage::LineFormat(_) | Stage::LabelFormat(_) | Stage::Join(_) => false,
     }
 }
 
 fn label_filter(filter: &LabelFilter) -> bool {
     match filter {
         LabelFilter::And(one, two) | LabelFilter::Or(one, two) => label_filter(one) && label_filter(two),
+        LabelFilter::Any(comparison) => label_filter(comparison),
         LabelFilter::Text(matcher) => is_plain(matcher.op),
         LabelFilter::Number { .. } | LabelFilter::Duration { .. } | LabelFilter::Bytes { .. } | LabelFilter::Ip { .. } => true,
     }

@@ -1,25 +1,27 @@
 //! Orders and compiles pipeline stages.
 
 use super::hints::{UsedLabels, hints};
-use super::{PlanError, Rewrites, rewrite};
+use super::{Params, PlanError, rewrite};
 use crate::ast::{Extraction, LabelFilter, LineFilter, NamedOrMatcher, Stage, Unwrap};
 use crate::exec::{
-    Condition, ConditionError, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, PatternParser, Pipeline, RegexpParser,
-    RequiredColumns, Step, Unwrapper, parse_key, parse_path,
+    Condition, ConditionError, Joiner, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, Partners, PatternParser,
+    Pipeline, RegexpParser, RequiredColumns, Step, Unwrapper, parse_key, parse_path,
 };
 use crate::regex;
 use skald_model::Timestamp;
+use std::slice::Iter;
+use std::sync::Arc;
 
 /// Compiles `stages`, optionally followed by `unwrap`. `needs` and `wanted` are the data and labels that the pipeline's consumer uses.
 pub(super) fn compile(
     stages: &[Stage],
     unwrap: Option<&Unwrap>,
-    now: Timestamp,
     wanted: UsedLabels<'_>,
     needs: RequiredColumns,
-    rewrites: Rewrites,
+    params: &Params,
 ) -> Result<Pipeline, PlanError> {
     let (mut line_filters, mut steps, mut texts, mut template_cost) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut partners = params.partners.iter();
     for run in in_order(stages) {
         match run {
             Run::Lines(filters) if steps.iter().any(Step::changes_line) => {
@@ -28,7 +30,7 @@ pub(super) fn compile(
             }
             Run::Lines(filters) => line_filters.extend(compile_line_filters(&filters)?),
             Run::Stage(stage) => {
-                let step = step(stage, now)?;
+                let step = step(stage, params.now, &mut partners)?;
                 template_cost += step.as_ref().map_or(0, Step::template_cost);
                 patterns_fit(template_cost)?;
                 steps.extend(step);
@@ -41,7 +43,7 @@ pub(super) fn compile(
         let kept = steps.into_iter().zip(texts).filter(|(step, _)| !step.is_parser());
         (steps, texts) = kept.unzip();
     }
-    Ok(rewrite::pipeline(line_filters, steps, texts, hints, needs, rewrites))
+    Ok(rewrite::pipeline(line_filters, steps, texts, hints, needs, params.rewrites))
 }
 
 /// Fails if the combined cost of the templates' patterns is too high.
@@ -120,7 +122,8 @@ fn compile_each<T>(
     items.iter().map(one).collect()
 }
 
-fn step(stage: &Stage, now: Timestamp) -> Result<Option<Step>, PlanError> {
+/// A join takes the next of `partners`.
+fn step(stage: &Stage, now: Timestamp, partners: &mut Iter<'_, Arc<Partners>>) -> Result<Option<Step>, PlanError> {
     let failed = |cause| PlanError::Stage { stage: stage.to_string(), cause };
     Ok(Some(match stage {
         Stage::LineFilter(_) => return Ok(None),
@@ -135,6 +138,12 @@ fn step(stage: &Stage, now: Timestamp) -> Result<Option<Step>, PlanError> {
         Stage::Keep(items) => Step::Keep(named(items)?),
         Stage::Regexp(pattern) => Step::Regexp(RegexpParser::compile(pattern).map_err(|error| PlanError::Regex(error.to_string()))?),
         Stage::Pattern(pattern) => Step::Pattern(PatternParser::new(pattern)),
+        Stage::Url(label) => Step::Url(label.clone()),
+        Stage::Unnest(array) => Step::Unnest(array.clone()),
+        Stage::Join(join) => {
+            let partners = partners.next().ok_or(PlanError::NoPartners)?;
+            Step::Join(Box::new(Joiner::new(join, partners.clone()).map_err(failed)?))
+        }
         Stage::Unpack => Step::Unpack,
         Stage::Decolorize => Step::Decolorize,
         Stage::LineFormat(template) => Step::LineFormat(Box::new(LineFormatter::compile(template, now.0).map_err(failed)?)),

@@ -95,6 +95,7 @@ fn params() -> Params {
         now: Timestamp::from_secs(20_000),
         profile: None,
         rewrites: Rewrites::ALL,
+        partners: Vec::new(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::queries::answer::{Answer, AnswerData};
 use crate::request::error::QueryError;
-use crate::request::profile::{LeafProfile, Measured, Planned, Profiler, Times};
+use crate::request::profile::{JoinProfile, LeafProfile, Measured, Planned, Profiler, Times};
 use serde_json::{Map, Value, json};
 use skald_logql::plan::{Operator, Property};
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn plan(measured: &Measured, answer: &Answer) -> Value {
     };
     let of_query = |Planned { text, root }: &Planned| (json!(text), operator(root, &measured.leaves));
     let (text, root) = measured.query.as_ref().map_or((Value::Null, Value::Null), of_query);
-    json!({
+    let mut plan = json!({
         "type": kind,
         "query": text,
         "milliseconds": millis(answer.stats.exec_time),
@@ -33,7 +33,16 @@ fn plan(measured: &Measured, answer: &Answer) -> Value {
         "times": times(&measured.whole),
         "returned": answer.stats.entries_returned,
         "root": root,
-    })
+    });
+    if !measured.joins.is_empty() {
+        plan["joins"] = measured.joins.iter().map(join).collect();
+    }
+    plan
+}
+
+fn join(JoinProfile { stage, rows, keys, subquery }: &JoinProfile) -> Value {
+    let subquery = subquery.as_ref().map(|(root, leaf)| operator(root, std::slice::from_ref(leaf)));
+    json!({"stage": stage, "rows": rows, "keys": keys, "subquery": subquery})
 }
 
 fn millis(time: Duration) -> f64 {

@@ -7,6 +7,7 @@ pub(crate) mod encode;
 pub(crate) mod export;
 pub(crate) mod facets;
 mod first_entries;
+pub(crate) mod join;
 mod log;
 mod metric;
 mod page;

@@ -206,6 +206,15 @@ impl Querier {
         &self.inner.deletes
     }
 
+    /// `None` if the tenant has no such table.
+    pub(crate) async fn lookup_table(
+        &self,
+        _tenant: &TenantId,
+        _name: &str,
+    ) -> Result<Option<Arc<skald_logql::exec::Partners>>, QueryError> {
+        Err(QueryError::Unsupported("this server stores no lookup tables"))
+    }
+
     /// Creates a caller for `tenants` with their current limits.
     pub fn caller(&self, tenants: Vec<TenantId>, tags: QueryTags) -> Caller {
         self.caller_of(tenants, tags, Record::default())

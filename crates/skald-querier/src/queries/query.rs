@@ -45,7 +45,10 @@ impl Querier {
         let text = std::mem::take(&mut request.text);
         let evaluate = async {
             let queue_time = self.monotonic() - started;
-            let mut answer = self.again_if_moved(|| self.answer(caller, &text, &params), |answer| &answer.stats).await?;
+            let joined = self.read_joins(caller, &text, params).await?;
+            let mut answer = self.again_if_moved(|| self.answer(caller, &text, &joined.params), |answer| &answer.stats).await?;
+            answer.stats.add(&joined.stats);
+            drop(joined);
             answer.cut_series(caller.limits().max_query_series);
             answer.stats.queue_time = queue_time;
             answer.stats.exec_time = self.monotonic() - started;
@@ -134,6 +137,7 @@ fn plan_params(expr: &Expr, request: &QueryRequest, caller: &Caller, now: Timest
         now,
         profile: caller.work().profiler().map(|profiler| profiler.stage_clock()),
         rewrites: Rewrites::ALL,
+        partners: Vec::new(),
     }
 }
 

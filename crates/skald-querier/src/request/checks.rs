@@ -5,7 +5,7 @@ use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use serde::{Deserialize, Serialize};
 use skald_config::{AskedQuery, Limits};
-use skald_logql::ast::{ArrangedLog, Expr, LogExpr, MetricExpr, RangeAggregation};
+use skald_logql::ast::{Expr, LogExpr, MetricExpr, RangeAggregation};
 use skald_logql::exec::Selector;
 use skald_logql::units::{format_duration, format_go_duration, format_size};
 use skald_model::Timestamp;
@@ -98,18 +98,7 @@ fn ranges(metric: &MetricExpr, limits: &Limits) -> Result<(), QueryError> {
 
 /// Checks that no selector has too few or too many matchers.
 pub(crate) fn selectors(expr: &Expr, limits: &Limits) -> Result<(), QueryError> {
-    match expr {
-        Expr::Log(log) | Expr::Arranged(ArrangedLog { log, .. }) => selector(log, limits),
-        Expr::Metric(metric) => {
-            let mut result = Ok(());
-            each_range(metric, &mut |range| {
-                if result.is_ok() {
-                    result = selector(&range.log, limits);
-                }
-            });
-            result
-        }
-    }
+    expr.logs().into_iter().try_for_each(|log| selector(log, limits))
 }
 
 fn selector(log: &LogExpr, limits: &Limits) -> Result<(), QueryError> {

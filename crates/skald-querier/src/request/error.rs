@@ -57,6 +57,11 @@ pub enum QueryError {
     /// The delete requests are unavailable, so deleted lines might be shown.
     #[error("find out what was deleted")]
     Deletes(#[from] DeletesError),
+    /// A line could seem to have no partner.
+    #[error(
+        "the subquery {subquery} is incomplete, so its join could be wrong; try again, or narrow its streams and times to leave this out: {why}"
+    )]
+    IncompleteSubquery { subquery: String, why: String },
     #[error("too many outstanding requests")]
     QueueFull,
     #[error("too many exports are running; try again when one has ended")]
@@ -90,7 +95,7 @@ impl QueryError {
             Self::Eval(error) => error.kind(),
             Self::Select(error) => error.kind(),
             Self::Follow(error) => error.kind(),
-            Self::IngestersGone => ErrorKind::Unavailable,
+            Self::IngestersGone | Self::IncompleteSubquery { .. } => ErrorKind::Unavailable,
             Self::TailDuration => ErrorKind::LimitExceeded,
             Self::Read(error) => error.kind(),
             Self::Deletes(error) => error.kind(),

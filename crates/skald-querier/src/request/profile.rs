@@ -6,7 +6,8 @@
 use crate::request::stats::QueryStats;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_logql::exec::{Profile, ProfileClock, StageProfile};
+use skald_logql::ast::Join;
+use skald_logql::exec::{Partners, Profile, ProfileClock, StageProfile};
 use skald_logql::plan::Operator;
 use skald_model::seam::Clock;
 use std::borrow::Cow;
@@ -22,6 +23,7 @@ pub(crate) struct Profiler {
     leaves: Mutex<Vec<LeafProfile>>,
     /// Time spent on the whole answer.
     whole: Mutex<Times>,
+    joins: Mutex<Vec<JoinProfile>>,
 }
 
 /// One query's measurements.
@@ -31,6 +33,21 @@ pub(crate) struct Measured {
     pub(crate) leaves: Vec<LeafProfile>,
     /// Time spent on the whole answer.
     pub(crate) whole: Times,
+    /// In the order in which their sources were read.
+    pub(crate) joins: Vec<JoinProfile>,
+}
+
+pub(crate) struct JoinProfile {
+    pub(crate) stage: String,
+    pub(crate) rows: usize,
+    pub(crate) keys: usize,
+    pub(crate) subquery: Option<(Operator, LeafProfile)>,
+}
+
+impl JoinProfile {
+    pub(crate) fn new(join: &Join, partners: &Partners) -> Self {
+        JoinProfile { stage: join.to_string(), rows: partners.rows(), keys: partners.keys(), subquery: None }
+    }
 }
 
 /// A query's text and plan.
@@ -132,7 +149,7 @@ impl Drop for Timer {
 
 impl Profiler {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Profiler { clock, query: Mutex::default(), leaves: Mutex::default(), whole: Mutex::default() }
+        Profiler { clock, query: Mutex::default(), leaves: Mutex::default(), whole: Mutex::default(), joins: Mutex::default() }
     }
 
     /// A clock for timing pipeline stages.
@@ -153,6 +170,12 @@ impl Profiler {
     /// Attributes subsequent measurements to a new leaf.
     pub(crate) fn begin_leaf(&self) {
         self.leaves.lock().push(LeafProfile::default());
+    }
+
+    /// Records a join. If it has a subquery, the current leaf is that of the subquery.
+    pub(crate) fn joined(&self, join: JoinProfile, subquery: Option<Operator>) {
+        let subquery = subquery.and_then(|root| Some((root, self.leaves.lock().pop()?)));
+        self.joins.lock().push(JoinProfile { subquery, ..join });
     }
 
     fn leaf(&self, note: impl FnOnce(&mut LeafProfile)) {
@@ -187,6 +210,6 @@ impl Profiler {
     /// Takes all measurements, leaving the profiler empty.
     pub(crate) fn take(&self) -> Measured {
         let (query, leaves) = (self.query.lock().take(), std::mem::take(&mut *self.leaves.lock()));
-        Measured { query, leaves, whole: std::mem::take(&mut *self.whole.lock()) }
+        Measured { query, leaves, whole: std::mem::take(&mut *self.whole.lock()), joins: std::mem::take(&mut *self.joins.lock()) }
     }
 }

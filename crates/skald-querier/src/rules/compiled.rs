@@ -47,7 +47,8 @@ impl CompiledRules {
 }
 
 impl Querier {
-    /// Checks a query against the caller's current limits, and plans it. `None` if it is no metric query. Call it on the CPU pool.
+    /// Checks a query against the caller's current limits, and plans it. `None` if it is no metric query, or has a join.
+    /// Call it on the CPU pool.
     pub(super) fn plan_at(&self, caller: &Caller, query: &TaggedQuery, at: Timestamp) -> Result<Option<MetricPlan>, QueryError> {
         let CompiledRules(kept) = self.compiled_rules();
         let tenant = caller.shared_tenants()[0].clone();
@@ -58,7 +59,7 @@ impl Querier {
         }
         let expr = skald_logql::parse(&query.text)?;
         let params = self.admit_parsed(caller, &expr, &mut instant(query, at))?;
-        let Expr::Metric(metric) = &expr else { return Ok(None) };
+        let (Expr::Metric(metric), None) = (&expr, expr.joins().next()) else { return Ok(None) };
         let prepared = PreparedPlan::new(metric, &params)?;
         self.metrics().rules_compiled.inc();
         let plan = prepared.at(at);

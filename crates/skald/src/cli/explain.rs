@@ -44,6 +44,12 @@ fn render(plan: &Value) -> String {
     let _ = writeln!(out, "{} query, {} returned, {} ms", word(&plan["type"]), plan["returned"], plan["milliseconds"]);
     line(&mut out, 1, &times(&plan["times"]));
     operator(&mut out, &plan["root"], 0);
+    for join in plan["joins"].as_array().into_iter().flatten() {
+        line(&mut out, 0, &format!("{}  {} rows with {} keys", word(&join["stage"]), join["rows"], join["keys"]));
+        if join["subquery"].is_object() {
+            operator(&mut out, &join["subquery"], 1);
+        }
+    }
     out
 }
 

@@ -4,6 +4,7 @@ use super::line_filter::folded_pattern;
 use super::probe::{self, Probe};
 use crate::ast::{CompareOp, LabelFilter, MatchOp, Matcher};
 use crate::exec::batch::text;
+use crate::exec::parsers::array::{Element, each_element};
 use crate::exec::pattern;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels, names_error};
 use crate::regex::{Piece, Simple, simplify};
@@ -22,7 +23,15 @@ const CASELESS_TEXTS_MAX: usize = 2;
 pub(crate) enum Condition {
     And(Box<Condition>, Box<Condition>),
     Or(Box<Condition>, Box<Condition>),
-    One { name: String, test: Test },
+    One {
+        name: String,
+        test: Test,
+    },
+    /// One element of the array `name` passes.
+    Any {
+        name: String,
+        test: Test,
+    },
 }
 
 /// A compiled condition on one value.
@@ -91,6 +100,10 @@ impl Condition {
         match filter {
             LabelFilter::And(a, b) => pair(a, b).map(|(a, b)| Condition::And(a, b)),
             LabelFilter::Or(a, b) => pair(a, b).map(|(a, b)| Condition::Or(a, b)),
+            LabelFilter::Any(comparison) => match Self::compile(comparison)? {
+                Condition::One { name, test } => Ok(Condition::Any { name, test }),
+                _ => unreachable!("the parser puts one comparison there"),
+            },
             LabelFilter::Text(matcher) => one(&matcher.name, Test::text(matcher).map_err(ConditionError::Regex)?),
             LabelFilter::Number { name, op, value, exact } => one(name, Test::Number { op: *op, value: *value, exact: exact.clone() }),
             LabelFilter::Duration { name, op, nanos } => one(name, Test::Duration { op: *op, nanos: *nanos }),
@@ -102,12 +115,19 @@ impl Condition {
         }
     }
 
-    /// Whether the entry passes. A failed conversion sets the entry's error.
-    pub(crate) fn eval(&self, row: &mut RowLabels) -> bool {
+    /// Whether the entry passes. A failed conversion sets the entry's error. `lines` are its line, and the original if that differs.
+    pub(crate) fn eval(&self, row: &mut RowLabels, lines: &[&[u8]]) -> bool {
         match self {
             // No short-circuit: the right side may set an error.
-            Condition::And(a, b) => a.eval(row) & b.eval(row),
-            Condition::Or(a, b) => a.eval(row) || b.eval(row),
+            Condition::And(a, b) => a.eval(row, lines) & b.eval(row, lines),
+            Condition::Or(a, b) => a.eval(row, lines) || b.eval(row, lines),
+            Condition::Any { name, test } => {
+                let mut passes = false;
+                each_element(name, row, lines, &mut |element| {
+                    passes = passes || matches!(element, Element::Plain(value) if test.check(&value) == Verdict::Pass);
+                });
+                passes
+            }
             Condition::One { name, test } => match test.eval(row, name) {
                 Verdict::Pass => true,
                 Verdict::Fail => false,
@@ -135,7 +155,7 @@ impl Condition {
                 _ => None,
             },
             // An IP filter passes entries with an error regardless of the label.
-            Condition::One { test: Test::Ip { .. }, .. } => None,
+            Condition::One { test: Test::Ip { .. }, .. } | Condition::Any { .. } => None,
             Condition::One { name, test } => label(name).map(|value| test.check(value.as_bytes()) != Verdict::Fail),
         }
     }
@@ -145,6 +165,7 @@ impl Condition {
         match self {
             Condition::And(a, b) => Probe::all([a.probe(), b.probe()]),
             Condition::Or(a, b) => Probe::any([a.probe(), b.probe()]),
+            Condition::Any { .. } => Probe::ANYTHING,
             Condition::One { name, test } => match test.only_values() {
                 Some(values) if is_plain_name(name) => {
                     Probe::any(values.into_iter().map(|value| Probe::MetadataEquals { name: name.clone(), value }))
@@ -159,6 +180,15 @@ impl Condition {
         match self {
             Condition::And(a, b) | Condition::Or(a, b) => a.is_text_only() && b.is_text_only(),
             Condition::One { test, .. } => matches!(test, Test::Text { .. }),
+            Condition::Any { .. } => false,
+        }
+    }
+
+    pub(crate) fn reads_line(&self) -> bool {
+        match self {
+            Condition::And(a, b) | Condition::Or(a, b) => a.reads_line() || b.reads_line(),
+            Condition::One { .. } => false,
+            Condition::Any { .. } => true,
         }
     }
 
@@ -169,7 +199,7 @@ impl Condition {
                 a.each_name(visit);
                 b.each_name(visit);
             }
-            Condition::One { name, .. } => visit(name),
+            Condition::One { name, .. } | Condition::Any { name, .. } => visit(name),
         }
     }
 }

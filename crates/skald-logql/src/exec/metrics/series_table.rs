@@ -2,6 +2,7 @@
 
 use hashbrown::HashTable;
 use rustc_hash::FxHasher;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::hash::Hasher;
 
 /// Series keys, numbered in insertion order.
@@ -28,7 +29,7 @@ impl SeriesTable {
     }
 
     #[cold]
-    fn fill_slots(&mut self) {
+    pub(crate) fn fill_slots(&mut self) {
         self.reserve(self.unslotted.len());
         for slot in std::mem::take(&mut self.unslotted) {
             self.slots.insert_unique(KeyHash(slot.hash).wide(), slot, |slot| KeyHash(slot.hash).wide());
@@ -45,6 +46,41 @@ impl SeriesTable {
         if !self.unslotted.is_empty() {
             self.fill_slots();
         }
+        self.find_slotted(key)
+    }
+
+    /// Absorbed keys are found only after [`SeriesTable::fill_slots`].
+    #[inline]
+    pub(crate) fn get(&self, key: &[u8]) -> Option<u32> {
+        debug_assert!(self.unslotted.is_empty());
+        self.find_slotted(key).ok().map(|number| number as u32)
+    }
+
+    /// The number of `key`, which is added if it is absent.
+    #[inline]
+    pub(crate) fn intern(&mut self, key: &[u8]) -> u32 {
+        let added = |table: &mut Self, hash| {
+            table.insert(hash, key);
+            table.len() - 1
+        };
+        self.find(key).unwrap_or_else(|hash| added(self, hash)) as u32
+    }
+
+    /// Adds a key that differs from all others, and will only be read by its number.
+    pub(crate) fn append(&mut self, key: &[u8]) -> u32 {
+        self.keys.extend_from_slice(key);
+        self.ends.push(self.keys.len());
+        self.len() as u32 - 1
+    }
+
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.slots.shrink_to_fit(|slot| KeyHash(slot.hash).wide());
+        self.keys.shrink_to_fit();
+        self.ends.shrink_to_fit();
+    }
+
+    #[inline]
+    fn find_slotted(&self, key: &[u8]) -> Result<usize, KeyHash> {
         let hash = KeyHash::of(key);
         let same = |slot: &Slot| slot.hash == hash.0 && self.key(slot.number as usize) == key;
         self.slots.find(hash.wide(), same).map(|slot| slot.number as usize).ok_or(hash)
@@ -58,8 +94,7 @@ impl SeriesTable {
             self.reserve(3 * self.len());
         }
         self.slots.insert_unique(hash.wide(), slot, |slot| KeyHash(slot.hash).wide());
-        self.keys.extend_from_slice(key);
-        self.ends.push(self.keys.len());
+        self.append(key);
     }
 
     /// Adds the keys of `other` in their order, and returns the number that each has here. Walks both hash tables from one end to the other,
@@ -99,6 +134,22 @@ impl SeriesTable {
         (self.slots.capacity() + self.unslotted.capacity()) * (size_of::<Slot>() + 1)
             + self.keys.capacity()
             + self.ends.capacity() * size_of::<usize>()
+    }
+}
+
+impl Serialize for SeriesTable {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq((0..self.len()).map(|number| self.key(number)))
+    }
+}
+
+impl<'de> Deserialize<'de> for SeriesTable {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let keys = Vec::<&[u8]>::deserialize(deserializer)?;
+        let mut table = SeriesTable::default();
+        table.reserve(keys.len());
+        keys.into_iter().for_each(|key| table.insert(KeyHash::of(key), key));
+        Ok(table)
     }
 }
 

@@ -374,7 +374,7 @@ impl<'a> Reader<'a> {
         (self.token()? != b']').then_some(())
     }
 
-    fn open(&mut self, bracket: u8) -> Option<()> {
+    pub(super) fn open(&mut self, bracket: u8) -> Option<()> {
         (self.token()? == bracket).then(|| self.at += 1)
     }
 

@@ -1,5 +1,6 @@
 //! Parsers, which turn the text of a line into labels.
 
+pub(super) mod array;
 pub(super) mod extract;
 pub(super) mod fields;
 pub(super) mod json;
@@ -10,3 +11,4 @@ pub(super) mod logfmt;
 pub(super) mod scan;
 pub(super) mod text_parser;
 pub(super) mod unpack;
+pub(super) mod url;

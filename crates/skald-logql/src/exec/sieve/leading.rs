@@ -48,6 +48,6 @@ fn can_be_shared(step: &Step) -> bool {
     match step {
         Step::LineFormat(format) => is_plain(format.template()),
         Step::LabelFormat(format) => format.templates().all(is_plain),
-        _ => true,
+        _ => !step.has_inputs(),
     }
 }

@@ -166,6 +166,7 @@ fn may_pass(condition: &Condition, labels: &mut RowLabels) -> bool {
     match condition {
         Condition::And(a, b) => may_pass(a, labels) && may_pass(b, labels),
         Condition::Or(a, b) => may_pass(a, labels) || may_pass(b, labels),
-        Condition::One { name, test } => names_error(name) || matches!(test, Test::Ip { .. }) || condition.eval(labels),
+        Condition::One { name, test } => names_error(name) || matches!(test, Test::Ip { .. }) || condition.eval(labels, &[]),
+        Condition::Any { .. } => true,
     }
 }

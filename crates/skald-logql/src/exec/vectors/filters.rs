@@ -61,6 +61,10 @@ impl Vectors<'_> {
                 passed
             }
             Condition::One { name, test } => self.test(name, test, steps, rows),
+            Condition::Any { .. } => {
+                self.doubt(&rows, |_| true);
+                rows
+            }
         }
     }
 
@@ -210,6 +214,7 @@ fn only_name(condition: &Condition) -> Option<&str> {
 fn text_outcome(condition: &Condition, value: Value<'_>) -> Outcome {
     match condition {
         Condition::One { test, .. } => outcome(test, value),
+        Condition::Any { .. } => Outcome::Doubt,
         Condition::And(one, two) | Condition::Or(one, two) => match (condition, text_outcome(one, value)) {
             (Condition::And(..), Outcome::Pass) | (Condition::Or(..), Outcome::Fail) => text_outcome(two, value),
             (_, decided) => decided,

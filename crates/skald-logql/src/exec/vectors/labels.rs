@@ -13,7 +13,8 @@ impl Vectors<'_> {
     /// The label `name` of `rows` after so many `steps`.
     pub(crate) fn label(&mut self, name: &str, steps: usize, rows: &[u32], takes_numbers: bool) -> Vector {
         let mut values = Dictionary::new(takes_numbers);
-        if self.batch.bounds.check(0).is_err() || self.may_be_removed(name, steps) {
+        let may_clash = name.ends_with(EXTRACTED) && self.may_be_derived(name, steps);
+        if self.batch.bounds.check(0).is_err() || self.may_be_removed(name, steps) || may_clash {
             return Vector { ids: vec![DOUBTFUL; rows.len()], values };
         }
         let mut ids = self.of_streams(name, rows, &mut values);
@@ -29,7 +30,7 @@ impl Vectors<'_> {
 
     /// False if each row has what its stream has under this name, if anything.
     pub(crate) fn varies(&self, name: &str) -> bool {
-        if self.may_be_removed(name, self.plan().steps) {
+        if self.may_be_removed(name, self.plan().steps) || self.may_be_derived(name, self.plan().steps) {
             return true;
         }
         let base = name.trim_end_matches(EXTRACTED);
@@ -55,6 +56,10 @@ impl Vectors<'_> {
         self.pipeline.steps()[..steps].iter().any(|step| step.may_remove(name))
     }
 
+    fn may_be_derived(&self, name: &str, steps: usize) -> bool {
+        self.pipeline.steps()[..steps].iter().any(|step| step.may_derive(name))
+    }
+
     fn of_streams(&self, name: &str, rows: &[u32], values: &mut Dictionary) -> Vec<u32> {
         let mut ids = vec![ABSENT; rows.len()];
         for (labels, positions) in self.by_stream(rows) {
@@ -74,11 +79,13 @@ impl Vectors<'_> {
     fn parsed(&mut self, name: &str, steps: usize, rows: &[u32], values: &mut Dictionary) -> Vec<u32> {
         let pipeline = self.pipeline;
         let mut ids = vec![ABSENT; rows.len()];
-        for parser in pipeline.steps()[..steps].iter().filter(|step| step.is_parser()) {
-            if parser.overwrites(name) {
+        for (at, parser) in pipeline.steps()[..steps].iter().enumerate() {
+            if parser.may_derive(name) {
+                ids = or_else(ids, rows, |rows| self.derived(at, name, rows, values));
+            } else if parser.overwrites(name) {
                 let found = self.field(parser, name, rows, values);
                 ids.iter_mut().zip(found).filter(|(_, found)| *found != ABSENT).for_each(|(id, found)| *id = found);
-            } else if pipeline.hints().requires(name) {
+            } else if parser.is_parser() && pipeline.hints().requires(name) {
                 ids = or_else(ids, rows, |rows| self.field(parser, name, rows, values));
             }
         }

@@ -6,6 +6,7 @@
 //! The row path (`pipeline.rs`) defines what stages mean. A row is dropped here only if it is dropped there. A row that vectors cannot
 //! decide is **doubtful**, and stays for the row path. So does one whose pages are damaged or were not fetched.
 
+mod derived;
 mod fields;
 mod filters;
 mod labels;
@@ -16,9 +17,11 @@ pub(crate) use plan::Goal;
 pub use plan::VectorPlan;
 pub(crate) use vector::{Value, Vector, keep};
 
+use super::join::Found;
 use super::{Batch, Pipeline, PlannedStage, ProfileClock, Selection, StageProfile, StageRuns, Step, names_error};
 use skald_block::{LineColumns, LineKinds};
 use skald_model::Labels;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// What is known of a row besides its labels.
@@ -44,6 +47,10 @@ pub struct Vectors<'a> {
     pub(crate) batch: Batch<'a>,
     /// The first row and the labels of each stream, ascending.
     streams: Vec<(usize, &'a Labels)>,
+    /// For each stream, the place of its source and of its first row there. Empty if these are unknown.
+    orders: Vec<(u64, u64)>,
+    /// By the step of a join that sets labels, the partners of each row of the batch. `None` for a doubtful row.
+    partners: BTreeMap<usize, Vec<Option<Found>>>,
     /// The stored lines, if they are columns.
     columns: Option<LineColumns<'a>>,
     /// Whether `batch` has the lines.
@@ -79,6 +86,8 @@ impl<'a> Vectors<'a> {
             pipeline,
             batch,
             streams,
+            orders: Vec::new(),
+            partners: BTreeMap::new(),
             columns,
             has_text: false,
             kinds: LineKinds::default(),
@@ -89,6 +98,18 @@ impl<'a> Vectors<'a> {
             clock,
             dropped,
         }
+    }
+
+    /// Sets, for each stream, the place of its source and of its first row there.
+    pub fn set_orders(&mut self, orders: Vec<(u64, u64)>) {
+        self.orders = orders;
+    }
+
+    /// The place of a row's source, and its own place there.
+    pub(crate) fn order_of(&self, row: u32) -> (u64, u64) {
+        let stream = self.streams.partition_point(|(first, _)| *first <= row as usize) - 1;
+        let (source, first) = self.orders.get(stream).copied().unwrap_or_default();
+        (source, first + u64::from(row) - self.streams[stream].0 as u64)
     }
 
     /// For whole entries. Their lines are searched, but not parsed.
@@ -208,6 +229,11 @@ impl<'a> Vectors<'a> {
         let pipeline = self.pipeline;
         self.run_stage(pipeline.stage_of(at), |vectors, rows| match &pipeline.steps()[at] {
             Step::Filter(condition) => vectors.filter(condition, at, rows),
+            Step::Join(join) => vectors.join(join, at, rows),
+            Step::Url(_) => {
+                vectors.set_all(flag::OTHER_LABELS);
+                rows
+            }
             step @ (Step::Drop(items) | Step::Keep(items)) => {
                 vectors.set_all(if step.removes_labels() { flag::OTHER_LABELS } else { 0 });
                 let errors = items.iter().filter(|item| item.is_of_error() && matches!(step, Step::Drop(_)));

@@ -56,7 +56,7 @@ impl VectorPlan {
         let outputs = outputs(goal, able, others);
         let is_exact = outputs.is_some();
         let outputs = outputs.unwrap_or_default();
-        let to_last_filter = able.iter().rposition(|step| matches!(step, Step::Filter(_))).map_or(0, |last| last + 1);
+        let to_last_filter = able.iter().rposition(Step::tests_labels).map_or(0, |last| last + 1);
         let steps = if is_exact { able } else { &able[..to_last_filter] };
         let early = if is_exact { early_filters(parts, steps) } else { Vec::new() };
 
@@ -72,7 +72,8 @@ impl VectorPlan {
                 Step::JsonPaths(paths) => {
                     parsed.extend(paths.iter().filter(|(_, path)| leading_keys(path).len() < path.len()).map(|(name, _)| &**name))
                 }
-                _ => {}
+                _ if parses => parsed.extend(step.inputs().iter().map(String::as_str)),
+                _ => step.inputs().iter().for_each(|name| metadata.add(name)),
             }
         }
         if is_exact && matches!(goal, Goal::Count { key: SeriesKey::Without { .. }, .. }) {
@@ -174,7 +175,9 @@ fn outputs(goal: Goal<'_>, able: &[Step], others: &[Step]) -> Option<BTreeSet<St
     };
     let mut names: BTreeSet<String> = match key {
         SeriesKey::By(names) => names.iter().cloned().collect(),
-        SeriesKey::Without { .. } if able.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_)) || step.removes_labels()) => {
+        SeriesKey::Without { .. }
+            if able.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_)) || step.removes_labels() || step.has_inputs()) =>
+        {
             return None;
         }
         SeriesKey::Without { .. } => BTreeSet::new(),
@@ -183,7 +186,7 @@ fn outputs(goal: Goal<'_>, able: &[Step], others: &[Step]) -> Option<BTreeSet<St
     unwrap.iter().for_each(|unwrap| unwrap.each_name(&mut add));
     for step in others {
         match step {
-            Step::Filter(condition) => condition.each_name(&mut add),
+            Step::Filter(condition) if !condition.reads_line() => condition.each_name(&mut add),
             Step::Drop(_) | Step::Keep(_) => {}
             Step::LabelFormat(format) if format.templates().all(|template| template.sees_only_fields()) => {
                 format.each_name(&mut add);

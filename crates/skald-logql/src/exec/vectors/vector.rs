@@ -39,6 +39,12 @@ impl Vector {
         self.values.value(self.values.items[self.ids[position] as usize])
     }
 
+    /// Empty unless it is a text.
+    #[inline]
+    pub(crate) fn text(&self, position: usize) -> &[u8] {
+        if let Value::Text(text) = self.get(position) { text } else { &[] }
+    }
+
     pub(crate) fn heap_bytes(&self) -> usize {
         size_of_val(&self.ids[..]) + size_of_val(&self.values.items[..]) + self.values.bytes.len()
     }

@@ -6,11 +6,15 @@ use std::collections::BTreeSet;
 /// Reading a label goes through all steps before it, and through their expressions.
 const STEPS_MAX: usize = 64;
 const EXPRESSIONS_MAX: usize = 64;
+/// Each can read what those before it give.
+const URLS_MAX: usize = 4;
 
 /// The number of leading steps that vectors are able to run.
 pub(super) fn vector_steps(steps: &[Step], reads_columns: bool) -> usize {
     let is_able = |step: &&Step| match step {
-        Step::Filter(_) | Step::Keep(_) => true,
+        Step::Filter(condition) => !condition.reads_line(),
+        Step::Keep(_) | Step::Join(_) => true,
+        Step::Url(_) => steps.iter().filter(|step| matches!(step, Step::Url(_))).count() <= URLS_MAX,
         Step::Drop(items) => items.iter().all(|item| item.takes_any() || !names_error(&item.name)),
         Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Pattern(_) => {
             let names = step.named_labels();
@@ -20,7 +24,7 @@ pub(super) fn vector_steps(steps: &[Step], reads_columns: bool) -> usize {
     };
     let able = &steps[..steps.iter().take(STEPS_MAX).take_while(is_able).count()];
     // Vectors leave a removed label in doubt, so they pass over a removal only to reach a filter or a parser.
-    let useful = able.iter().rposition(|step| step.is_parser() || matches!(step, Step::Filter(_))).map_or(0, |last| last + 1);
+    let useful = able.iter().rposition(|step| step.is_parser() || step.tests_labels()).map_or(0, |last| last + 1);
     useful + able[useful..].iter().take_while(|step| !step.removes_labels()).count()
 }
 

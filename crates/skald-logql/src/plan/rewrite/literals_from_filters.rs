@@ -24,6 +24,8 @@ const ASCII_ESCAPE: &str = "\\u00";
 const PIECE_LEN_MIN: usize = 2;
 /// Maximum length of a piece in a block probe. Each character adds an escaped variant.
 const PIECE_LEN_MAX: usize = 32;
+/// Each filter is compared with all steps before it that derive labels.
+const DERIVING_MAX: usize = 16;
 
 /// How values are encoded in lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,17 +38,23 @@ struct Source {
     fields_of: Option<FieldParser>,
 }
 
+impl Source {
+    const ARRAY: Source = Source { escapes: true, quoted: false, fields_of: None };
+}
+
 /// The line filters and block probes implied by label filters after parsers.
 pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     let (mut filters, mut probes) = (Vec::new(), Vec::new());
     let (mut source, mut written) = (None::<Source>, HashSet::<String>::new());
+    let mut deriving: Vec<&Step> = Vec::new();
     for step in steps {
+        let is_written = |name: &str| written.contains(name) || deriving.iter().any(|step| step.may_derive(name));
         let fields_of = field_parser(step).and_then(|parser| source.map_or(Some(parser), |source| Some(source.fields_of?.max(parser))));
         match step {
             Step::Filter(condition) => {
                 let Some(source) = source else { continue };
                 let mut touched = false;
-                condition.each_name(&mut |name| touched |= written.contains(name));
+                condition.each_name(&mut |name| touched |= is_written(name));
                 if touched {
                     continue;
                 }
@@ -64,6 +72,14 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
             Step::LabelFormat(format) => format.each_name(&mut |name| {
                 written.insert(name.to_owned());
             }),
+            Step::Join(join) => {
+                for (place, name) in join.keys.iter().enumerate().filter(|(_, name)| is_plain_name(name) && !is_written(name)) {
+                    probes.extend(join.needed_values(place).map(|values| one_of(name, &values, source)));
+                }
+                deriving.push(step);
+            }
+            Step::Url(_) | Step::Unnest(_) if deriving.len() < DERIVING_MAX => deriving.push(step),
+            Step::Url(_) | Step::Unnest(_) => break,
             // A dropped label has no value, so a filter that requires one rejects the entry.
             Step::Drop(_) | Step::Keep(_) | Step::Line(_) => {}
             // Later parsers read a different line.
@@ -91,6 +107,11 @@ fn probe(condition: &Condition, source: Source) -> Probe {
     match condition {
         Condition::And(a, b) => Probe::all([probe(a, source), probe(b, source)]),
         Condition::Or(a, b) => Probe::any([probe(a, source), probe(b, source)]),
+        Condition::Any { name, test } => {
+            let Some(texts) = test.needed_texts().filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
+            let in_line = texts.iter().map(|text| Probe::all(pieces(text, Source::ARRAY).map(contains)));
+            Probe::any(in_line.chain([contains(ASCII_ESCAPE), Probe::HasMetadata { name: name.clone() }]))
+        }
         Condition::One { name, test } => {
             let Some(texts) = test.needed_texts().filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
             let whole = test.only_values().is_some();
@@ -108,13 +129,28 @@ fn probe(condition: &Condition, source: Source) -> Probe {
                 true => Probe::MetadataEquals { name: name.clone(), value: text.to_owned() },
                 false => Probe::HasMetadata { name: name.clone() },
             };
-            let as_field = |text: &str| {
-                let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\{[".contains(&byte));
-                source.fields_of.filter(|_| whole && is_plain).map(|parser| Probe::FieldEquals { parser, value: text.to_owned() })
-            };
+            let as_field = |text: &str| as_field(text, source).filter(|_| whole);
             Probe::any(texts.iter().flat_map(|text| [in_metadata(text), Probe::all(as_field(text).into_iter().chain([in_line(text)]))]))
         }
     }
+}
+
+/// Like [`probe`], for a label that has one of many values. Any escape counts as one of theirs, which keeps it small.
+fn one_of(name: &str, values: &[&str], source: Option<Source>) -> Probe {
+    let in_metadata = values.iter().map(|value| Probe::MetadataEquals { name: name.to_owned(), value: (*value).to_owned() });
+    let Some(source) = source else { return Probe::any(in_metadata) };
+    let in_line = |value: &&str| {
+        let plain = Probe::all(pieces(value, source).map(contains));
+        let written = Probe::any([plain].into_iter().chain(source.escapes.then(|| contains(ASCII_ESCAPE))));
+        Probe::all(as_field(value, source).into_iter().chain([written]))
+    };
+    Probe::any(in_metadata.chain(values.iter().map(in_line)))
+}
+
+/// For a label whose whole value is `text`.
+fn as_field(text: &str, source: Source) -> Option<Probe> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\{[".contains(&byte));
+    source.fields_of.filter(|_| is_plain).map(|parser| Probe::FieldEquals { parser, value: text.to_owned() })
 }
 
 fn contains(text: &str) -> Probe {
@@ -135,6 +171,7 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
 
 /// The condition's implied line filter, if it requires a literal of useful length.
 fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
+    let source = if condition.reads_line() { Source::ARRAY } else { source };
     let (mut texts, caseless): (Vec<String>, Vec<bool>) = alternatives(condition, source)?.into_iter().unzip();
     let ignores_case = caseless.contains(&true);
     if source.escapes {
@@ -166,7 +203,7 @@ fn alternatives(condition: &Condition, source: Source) -> Option<Vec<(String, bo
             [alternatives(a, source), alternatives(b, source)].into_iter().flatten().max_by_key(shortest)
         }
         Condition::Or(a, b) => Some([alternatives(a, source)?, alternatives(b, source)?].concat()),
-        Condition::One { name, test } => {
+        Condition::One { name, test } | Condition::Any { name, test } => {
             let literals = Some(test.literals().best_literals()).filter(|literals| !literals.is_empty() && is_plain_name(name))?;
             let longest = |(literal, ignore_case)| {
                 let piece = pieces(std::str::from_utf8(literal).ok()?, source).max_by_key(|piece| piece.len())?;

@@ -20,6 +20,7 @@ pub(super) fn of_stages(line_filters: &[LineMatcher], steps: &[Step], hints: &Hi
             Step::Unpack => needs.columns = Columns::All,
             Step::JsonPaths(paths) => paths.iter().for_each(|(name, _)| needs.columns.add(name)),
             Step::LogfmtKeys { keys, .. } => keys.iter().for_each(|(name, _)| needs.columns.add(name)),
+            Step::Url(_) | Step::Unnest(_) | Step::Join(_) => step.inputs().iter().for_each(|name| needs.columns.add(name)),
             Step::Decolorize | Step::Line(_) => {}
             Step::LineFormat(format) => needs.columns.add_fields(format.template()),
             Step::LabelFormat(format) => {

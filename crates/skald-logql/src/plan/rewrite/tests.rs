@@ -62,6 +62,7 @@ fn params() -> Params {
         now: Timestamp(1000),
         profile: None,
         rewrites: Rewrites::ALL,
+        partners: Vec::new(),
     }
 }
 

@@ -8,6 +8,7 @@ mod windows;
 
 pub(crate) use running::Exports;
 
+use crate::queries::join::Joined;
 use crate::queries::page::{Page, PageRequest, Shape};
 use crate::queries::querier::Querier;
 use crate::request::budget::MemoryReservation;
@@ -17,7 +18,6 @@ use crate::request::error::QueryError;
 use crate::request::query::QueryRequest;
 use crate::request::stats::QueryStats;
 use running::RunningExport;
-use skald_logql::plan::Params as PlanParams;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use windows::{Found, Windows};
@@ -33,7 +33,8 @@ pub(crate) struct Export {
     querier: Querier,
     caller: Caller,
     text: String,
-    params: PlanParams,
+    /// The same for all rounds.
+    joined: Joined,
     /// Where the next round begins.
     from: Bound<Cursor>,
     windows: Windows,
@@ -51,17 +52,20 @@ impl Querier {
         let admitted = self.admit_from(&caller, &mut request, from);
         caller.work().record().asked("export", &request.text, (request.start, request.end), None);
         let (params, range) = admitted?;
+        let running = self.exports().begin(caller.key())?;
+        let of_joins = caller.renewed();
+        let joined = self.in_turn(&of_joins, self.read_joins(&of_joins, &request.text, params)).await?;
         let mut export = Export {
-            _running: self.exports().begin(caller.key())?,
+            _running: running,
             querier: self.clone(),
             text: request.text,
             from,
-            windows: Windows::new(range, params.direction),
-            params,
+            windows: Windows::new(range, joined.params.direction),
             page: Page::default(),
             held: caller.work().budget().hold_nothing(),
             warnings: BTreeSet::new(),
-            stats: QueryStats::default(),
+            stats: joined.stats.clone(),
+            joined,
             caller,
         };
         export.read_round().await?;
@@ -117,7 +121,7 @@ impl Export {
         let bytes_max = usize::try_from(caller.work().budget().limit() / BUDGET_SHARE).unwrap_or(usize::MAX);
         let wanted = PageRequest { from: self.from, shape: Shape::Export, entries_max: usize::MAX, bytes_max };
         let (mut page, warnings, stats) =
-            querier.in_turn(&caller, querier.read_page(&caller, &self.text, &self.params, window, wanted)).await?;
+            querier.in_turn(&caller, querier.read_page(&caller, &self.text, &self.joined.params, window, wanted)).await?;
         caller.work().give_back();
         let last = page.end_between_ties();
         self.held.resize(page.bytes as u64)?;

@@ -62,7 +62,9 @@ impl Querier {
         caller.work().record().asked("facets", &query.text, (start, end), None);
         let params = PlanParams { limit: usize::MAX, rewrites: self.rewrites().without(Rewrite::StopAtLimit), ..admitted? };
         let evaluate = async {
-            let (tally, warnings, stats) = self.tally(caller, &query.text, &params, names.into()).await?;
+            let joined = self.read_joins(caller, &query.text, params).await?;
+            let (tally, warnings, mut stats) = self.tally(caller, &query.text, &joined.params, names.into()).await?;
+            stats.add(&joined.stats);
             caller.work().record().answered(&QueryStats { exec_time: self.monotonic() - started, ..stats }, warnings.len());
             let (work, held) = (caller.work().clone(), caller.work().budget().hold(tally.heap_bytes() as u64)?);
             caller.work().keep(held);

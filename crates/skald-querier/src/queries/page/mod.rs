@@ -51,7 +51,9 @@ impl Querier {
         let wanted = PageRequest { from, shape, entries_max: params.limit, bytes_max: usize::MAX };
         let evaluate = async {
             let queue_time = self.monotonic() - started;
-            let (page, warnings, stats) = self.read_page(caller, &request.text, &params, range, wanted).await?;
+            let joined = self.read_joins(caller, &request.text, params).await?;
+            let (page, warnings, mut stats) = self.read_page(caller, &request.text, &joined.params, range, wanted).await?;
+            stats.add(&joined.stats);
             let stats = QueryStats { queue_time, exec_time: self.monotonic() - started, entries_returned: page.len() as u64, ..stats };
             let (stats, work) = (recorded(caller, stats, &warnings), caller.work().clone());
             caller.work().steps(page.bytes / BYTES_PER_STEP, move || answer::encode(page, &flags, &warnings, &stats, &work)).await
@@ -79,7 +81,7 @@ impl Querier {
             Bound::Unbounded => params.log_range(),
             Bound::Included(cursor) | Bound::Excluded(cursor) => range_from(params.log_range(), cursor.at, params.direction),
         };
-        Ok((params, range))
+        Ok((PlanParams { start: range.start.min(range.end), end: range.end, ..params }, range))
     }
 
     /// Reads a page of the entries in `range`. It stays charged to the caller's work.

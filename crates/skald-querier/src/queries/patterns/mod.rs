@@ -147,6 +147,9 @@ impl Querier {
         shown: Shown,
         read: &mut Read,
     ) -> Result<Patterns, QueryError> {
+        let joined = self.read_joins(caller, &query.text, query.params.clone()).await?;
+        read.stats.add(&joined.stats);
+        let query = &QueryText { text: query.text.clone(), params: joined.params.clone() };
         let to_plan = query.clone();
         let plan = Arc::new(caller.work().on_pool(move || plan(&to_plan)).await?);
         let mut sampling = self.pass(caller, query, SampleJob { plan: plan.clone(), reads_all: false }, read).await?;

@@ -17,13 +17,19 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The release, and a number to raise with any change to these messages or to a state that is sent.
-pub(super) const ENCODING: &str = concat!(env!("CARGO_PKG_VERSION"), "/3");
+pub(super) const ENCODING: &str = concat!(env!("CARGO_PKG_VERSION"), "/4");
 
 /// A query, and all else that its plan depends on.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct QueryText {
     pub(crate) text: String,
     pub(crate) params: Params,
+}
+
+impl QueryText {
+    pub(super) fn partner_bytes(&self) -> usize {
+        self.params.partners.iter().map(|partners| partners.heap_bytes()).sum()
+    }
 }
 
 /// Which [job](super::Job) of a query is meant.
@@ -37,6 +43,8 @@ pub(crate) enum Task {
     /// The fields with these names, or all.
     Facets(Vec<String>),
     Patterns(PatternsPass),
+    /// That of the join with this number.
+    Subquery(usize),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -25,6 +25,9 @@ use skald_model::TimeRange;
 use skald_rpc::ShareEvaluator;
 use std::sync::Arc;
 
+/// The partners of a query's joins go with each of its shares. With more, it is read here.
+const SENT_PARTNER_BYTES_MAX: usize = 16 << 20;
+
 /// A live querier.
 #[derive(Clone)]
 pub struct Peer {
@@ -84,7 +87,7 @@ pub(crate) trait Job: Send + Sync + 'static {
 impl Querier {
     /// Does a job of `query` over its whole range, together with the other queriers if there is enough to share.
     pub(crate) async fn run<J: Job>(&self, caller: &Caller, query: &QueryText, job: J) -> Result<Scanned<J::State>, QueryError> {
-        let peers = self.peers();
+        let peers = if query.partner_bytes() <= SENT_PARTNER_BYTES_MAX { self.peers() } else { Vec::new() };
         let direction = job.stops_early().unwrap_or(Direction::Backward);
         let windows = self.schedule(caller, &peers, job.range(), direction).await;
         if windows.iter().all(|window| window.owner.is_none()) {

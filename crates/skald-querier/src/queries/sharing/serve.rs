@@ -4,7 +4,8 @@ use super::message::{ENCODING, Report, Request, SentCaller, decode, encode, veri
 use super::{Job, QueryText, Share, Task};
 use crate::queries::arranged::BestEntriesJob;
 use crate::queries::facets::FacetsJob;
-use crate::queries::log::FirstEntriesJob;
+use crate::queries::join::SubqueryJob;
+use crate::queries::log::{BYTES_PER_STEP, FirstEntriesJob};
 use crate::queries::metric::LeafJob;
 use crate::queries::page::PageJob;
 use crate::queries::patterns::{self, CountJob, PatternsPass, SampleJob};
@@ -16,7 +17,7 @@ use async_trait::async_trait;
 use skald_logql::exec::StreamPolicy;
 use skald_logql::plan::Plan;
 use skald_model::TenantId;
-use skald_model::seam::within;
+use skald_model::seam::{run_steps, within};
 use skald_rpc::{EncodedShare, EvaluatedShare, ShareError, ShareEvaluator};
 use skald_runtime::chain;
 use std::collections::BTreeMap;
@@ -39,7 +40,10 @@ impl Querier {
         if sent.encoding != ENCODING {
             return Err(format!("this querier is of another release: {ENCODING}").into());
         }
-        let Request { caller, mut query, task, share } = verified(&sent.request).and_then(decode).ok_or("the share cannot be decoded")?;
+        let bytes = sent.request.clone();
+        let request =
+            run_steps(&*self.pool_without_tenant(), bytes.len() / BYTES_PER_STEP, move || verified(&bytes).and_then(decode)).await;
+        let Request { caller, mut query, task, share } = request.ok().flatten().ok_or("the share cannot be decoded")?;
         let caller = self.caller_of_share(caller).await?.with_request_bytes(sent.request.len());
         let work = caller.work();
         let _cancels = work.guard();
@@ -67,7 +71,11 @@ impl Querier {
     }
 
     async fn evaluate_task(&self, caller: &Caller, query: QueryText, task: Task, share: &Share) -> Result<EvaluatedShare, Failure> {
+        let _partners = caller.work().budget().hold(query.partner_bytes() as u64)?;
         let plan = match task {
+            Task::Subquery(number) => {
+                return self.evaluate_job(caller, SubqueryJob::plan(query, number, caller.work()).await?, share).await;
+            }
             Task::Patterns(_) => Plan::Log(caller.work().on_pool(move || patterns::plan(&query)).await?),
             _ => self.plan(caller, &query.text, &query.params).await?,
         };

@@ -5,6 +5,7 @@ use super::schedule::{OwnedWindow, Owner};
 use super::serve::Failure;
 use super::{Job, Peer, QueryText, Share};
 use crate::evaluate::operator::Operator;
+use crate::queries::log::BYTES_PER_STEP;
 use crate::queries::querier::Querier;
 use crate::queries::scan::Scanned;
 use crate::request::caller::Caller;
@@ -162,7 +163,8 @@ impl<J: Job> Dispatch<'_, J> {
         let evaluator = peer.evaluator.as_ref().ok_or("there is no connection")?;
         let request =
             Request { caller: SentCaller::of(self.caller), query: self.query.clone(), task: self.job.task(), share: share.clone() };
-        let request = encode(&request).map(with_checksum).ok_or("the share cannot be encoded")?;
+        let request = work.steps(self.query.partner_bytes() / BYTES_PER_STEP, move || Ok(encode(&request).map(with_checksum))).await?;
+        let request = request.ok_or("the share cannot be encoded")?;
         let answer = evaluator.evaluate(EncodedShare { encoding: ENCODING.to_owned(), request }, work.time_left()).await?;
         let received = work.budget().hold(answer.state.len() as u64)?;
         let job = self.job.clone();

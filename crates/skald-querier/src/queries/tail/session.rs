@@ -104,12 +104,18 @@ impl Querier {
             }
             Expr::Metric(_) => return Err(QueryError::Unsupported("only log selector is supported")),
         }
+        if request.expr.joins().any(|join| join.subquery().is_some()) {
+            return Err(QueryError::Unsupported(
+                "a tail can join only tables, since a subquery needs a whole range; use a query or a rule",
+            ));
+        }
         checks::query(&request.expr, &checked, limits)?;
         checks::selectors(&request.expr, limits)?;
         let start = checks::lookback(request.start, end, limits, now)?;
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
         // Include entries slightly in the future: once acknowledged, they will not arrive on the live stream.
         let params = PlanParams { limit, now, ..PlanParams::over(start, Timestamp::MAX) };
+        let params = self.read_joins(caller, &request.text, params).await?.params;
         let expr = request.expr.clone();
         match caller.work().on_pool(move || Ok(plan(&expr, &params)?)).await? {
             Plan::Log(plan) => Ok(plan),

@@ -1,0 +1,122 @@
+//! Makes [`Partners`] of the rows of a lookup table.
+
+use super::Partners;
+use super::network::Networks;
+use super::partners::{Matching, put_values};
+use crate::exec::parsers::json::push_sanitised;
+
+const COLUMNS_MAX: usize = 64;
+/// An error shows this much of a cell.
+const SHOWN_CHARS_MAX: usize = 80;
+
+/// The columns by which rows are found, as headers or as label names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TableKey {
+    Columns(Vec<String>),
+    /// IP addresses or prefixes. The longest that matches wins.
+    Network(String),
+}
+
+/// Why a header or a row does not fit a table.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum TableError {
+    #[error("the header has {0} columns, and a table can have {COLUMNS_MAX}")]
+    TooManyColumns(usize),
+    #[error("column {0} has no name in the header")]
+    Unnamed(usize),
+    #[error("two columns of the header give the label {0:?}")]
+    RepeatedColumn(String),
+    #[error("the key must name one or more columns, each once")]
+    WrongKey,
+    #[error("the header has no column {name:?}; its columns are {}", columns.join(", "))]
+    UnknownColumn { name: String, columns: Vec<String> },
+    #[error("the row has {cells} cells, and the header has {columns}")]
+    Ragged { cells: usize, columns: usize },
+    #[error("an earlier row has the key {0:?} too")]
+    RepeatedKey(String),
+    #[error("{0:?} is not an IP address, nor a prefix such as 10.0.0.0/8")]
+    NotANetwork(String),
+}
+
+pub struct TableBuilder {
+    table: Partners,
+    key_columns: Vec<usize>,
+    buffer: Vec<u8>,
+}
+
+impl TableBuilder {
+    /// Headers become label names as the keys of JSON do.
+    ///
+    /// # Errors
+    /// If the header is wrong, or lacks a column of the key.
+    pub fn new(header: &[&str], key: &TableKey) -> Result<Self, TableError> {
+        if header.len() > COLUMNS_MAX {
+            return Err(TableError::TooManyColumns(header.len()));
+        }
+        let columns: Vec<String> = header.iter().map(|name| label_name(name)).collect();
+        if let Some(at) = columns.iter().position(String::is_empty) {
+            return Err(TableError::Unnamed(at + 1));
+        }
+        if let Some(name) = repeated(&columns) {
+            return Err(TableError::RepeatedColumn(shown(name)));
+        }
+        let (key, matching) = match key {
+            TableKey::Columns(names) => (names.iter().map(|name| label_name(name)).collect(), Matching::Exact),
+            TableKey::Network(name) => (vec![label_name(name)], Matching::Network(Networks::default())),
+        };
+        let unknown = |name| TableError::UnknownColumn { name: shown(name), columns: columns.iter().map(|name| shown(name)).collect() };
+        let key_columns = key.iter().map(|name| columns.iter().position(|own| own == name).ok_or_else(|| unknown(name)));
+        let key_columns = key_columns.collect::<Result<_, _>>()?;
+        if key.is_empty() || repeated(&key).is_some() {
+            return Err(TableError::WrongKey);
+        }
+        Ok(TableBuilder { table: Partners { key, columns, matching, ..Partners::default() }, key_columns, buffer: Vec::new() })
+    }
+
+    /// A row with an empty key is no line's partner, and is left out.
+    ///
+    /// # Errors
+    /// If the row is ragged, or its key is wrong or taken.
+    pub fn push(&mut self, cells: &[&str]) -> Result<(), TableError> {
+        let TableBuilder { table, key_columns, buffer } = self;
+        if cells.len() != table.columns.len() {
+            return Err(TableError::Ragged { cells: cells.len(), columns: table.columns.len() });
+        }
+        let key = || key_columns.iter().map(|column| cells[*column]);
+        if !put_values(buffer, key().map(str::as_bytes)) {
+            return Ok(());
+        }
+        if let Matching::Network(networks) = &mut table.matching {
+            let text = cells[key_columns[0]].trim();
+            let network = networks.add(text).ok_or_else(|| TableError::NotANetwork(shown(text)))?;
+            network[..].clone_into(buffer);
+        }
+        if (table.keys.intern(buffer) as usize) < table.row_records.len() {
+            return Err(TableError::RepeatedKey(shown(&Vec::from_iter(key()).join(", "))));
+        }
+        put_values(buffer, cells.iter().map(|cell| cell.as_bytes()));
+        table.row_records.push(table.records.append(buffer));
+        Ok(())
+    }
+
+    pub fn finish(mut self) -> Partners {
+        self.table.keys.shrink_to_fit();
+        self.table.records.shrink_to_fit();
+        self.table.row_records.shrink_to_fit();
+        self.table
+    }
+}
+
+fn label_name(header: &str) -> String {
+    let mut name = Vec::new();
+    push_sanitised(&mut name, header.as_bytes(), true);
+    String::from_utf8_lossy(&name).into_owned()
+}
+
+fn repeated(names: &[String]) -> Option<&String> {
+    names.iter().enumerate().find(|(at, name)| names[..*at].contains(name)).map(|(_, name)| name)
+}
+
+fn shown(text: &str) -> String {
+    text.chars().take(SHOWN_CHARS_MAX).collect()
+}
