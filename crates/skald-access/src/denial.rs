@@ -25,8 +25,8 @@ pub enum Denial {
     NoScope { caller: Arc<str>, scope: Scope },
     #[error("{caller} has no grant with the scope {scope} for the tenant {tenant}{hint}")]
     NoTenant { caller: Arc<str>, scope: Scope, tenant: TenantId, hint: &'static str },
-    #[error("a hold needs the whole tenant, and the caller is limited to some streams")]
-    NotWholeTenant,
+    #[error("{} needs the whole tenant, and the caller is limited to some streams", if *.0 == Scope::Hold { "a hold" } else { "changing a table" })]
+    NotWholeTenant(Scope),
     #[error("too many passwords wait to be checked: try again, or use a token")]
     Busy,
     #[error("the JWT cannot be checked, because the keys of its issuer cannot be fetched")]
@@ -43,7 +43,7 @@ impl Denial {
             | Self::Jwt(_)
             | Self::LoginEnded
             | Self::Expired(_) => StatusCode::UNAUTHORIZED,
-            Self::NoScope { .. } | Self::NoTenant { .. } | Self::NotWholeTenant => StatusCode::FORBIDDEN,
+            Self::NoScope { .. } | Self::NoTenant { .. } | Self::NotWholeTenant(_) => StatusCode::FORBIDDEN,
             Self::Busy => StatusCode::TOO_MANY_REQUESTS,
             Self::IssuerAway => StatusCode::SERVICE_UNAVAILABLE,
         }

@@ -164,8 +164,8 @@ impl Reader<'_> {
         }
         let (tenants, streams) = (self.tenants(at, tenants.unwrap_or_default(), &scopes), self.streams(at, streams));
         if streams != Streams::All {
-            for scope in scopes.iter().filter(|scope| !scope.is_of_tenants() || **scope == Scope::Hold) {
-                let effect = if *scope == Scope::Hold { "is refused with streams" } else { "is not limited by streams" };
+            for scope in scopes.iter().filter(|scope| !scope.is_of_tenants() || scope.needs_whole_tenant()) {
+                let effect = if scope.needs_whole_tenant() { "is refused with streams" } else { "is not limited by streams" };
                 self.doubt(at, "grants.streams", format!("the scope {scope} {effect}"));
             }
         }

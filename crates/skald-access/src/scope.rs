@@ -10,6 +10,7 @@ pub enum Scope {
     Rules,
     Delete,
     Hold,
+    Tables,
     Monitor,
     Admin,
 }
@@ -22,9 +23,15 @@ impl Scope {
             Scope::Rules => "rules",
             Scope::Delete => "delete",
             Scope::Hold => "hold",
+            Scope::Tables => "tables",
             Scope::Monitor => "monitor",
             Scope::Admin => "admin",
         }
+    }
+
+    /// Whether a caller with a stream policy is refused.
+    pub fn needs_whole_tenant(self) -> bool {
+        matches!(self, Scope::Hold | Scope::Tables)
     }
 
     /// Whether it is granted for tenants. The others are about the whole process.

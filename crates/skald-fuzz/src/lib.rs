@@ -13,6 +13,7 @@ mod frame;
 mod index;
 mod lines;
 mod logql;
+mod lookup;
 mod minutes;
 mod object;
 mod pipeline;
@@ -62,6 +63,8 @@ pub const TARGETS: &[Target] = &[
     store::MANIFEST,
     store::CHAIN,
     store::NAME,
+    lookup::CSV,
+    lookup::STORED,
     wal::SEGMENT,
     wal::BODIES,
     config::YAML,

@@ -169,7 +169,7 @@ impl Site {
 
     /// A querier over an ingester and stored objects.
     pub fn querier(&self, objects: &Objects, ingester: Arc<dyn skald_rpc::Ingester>) -> Querier {
-        Querier::new(skald_querier::QuerierDependencies {
+        let querier = Querier::new(skald_querier::QuerierDependencies {
             seams: self.seams.clone(),
             config: self.config.clone(),
             limits: self.limits.clone(),
@@ -177,7 +177,9 @@ impl Site {
             catalog: objects.catalog.clone(),
             deletes: objects.deletes.clone(),
             metrics: self.metrics.register(skald_querier::Metrics::register),
-        })
+        });
+        self.metrics.register(|registry| querier.lookup_tables().register_metrics(registry));
+        querier
     }
 
     /// The uploader for an ingester's queue, or `None` without a remote store.

@@ -2,8 +2,14 @@
 
 use crate::{Failure, Objects, Site};
 use skald_querier::Querier;
-use skald_ruler::{GroupOwnership, Ruler};
+use skald_ruler::{GroupOwnership, Ruler, TableUsers};
+use skald_runtime::Routes;
 use std::sync::Arc;
+
+/// The route that deletes a lookup table, unless `users` has a rule that names it.
+pub(crate) fn delete_table_route(querier: &Querier, users: TableUsers) -> Routes {
+    querier.lookup_tables().delete_route(Arc::new(move |tenant, table| Box::pin(users.clone().first(tenant, table))))
+}
 
 impl Site {
     /// A ruler that keeps its rules in the object store.

@@ -1,6 +1,6 @@
 //! `skald serve`: every role in one process, wired leaf first.
 
-use crate::{Failure, Site, page, places, ring, storage, upload_all};
+use crate::{Failure, Site, page, places, ring, rules, storage, upload_all};
 use parking_lot::RwLock;
 use skald_config::Config;
 use skald_model::seam::Disk;
@@ -46,6 +46,8 @@ pub async fn serve(runtime: Runtime) -> Result<ListenAddresses, Failure> {
         .merge(querier.routes())
         .merge(site.delete_routes(&objects.deletes, &querier))
         .merge(ruler.routes())
+        .merge(querier.lookup_tables().routes())
+        .merge(rules::delete_table_route(&querier, ruler.table_users()))
         .merge(ingester.routes(upload_all(uploader.clone())))
         .merge(site.page_routes(&runtime)?)
         .merge(ring::routes(move || shown.read().clone(), &runtime));

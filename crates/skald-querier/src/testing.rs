@@ -7,6 +7,7 @@ use skald_block::{ObjectInfo, ObjectWriter, WriterOptions};
 use skald_config::{Config, Limits};
 use skald_deletes::{Deletes, NoOtherProcess};
 use skald_index::{IndexWriter, Reference};
+use skald_logql::exec::TableKey;
 use skald_model::{Day, DiskId, Generation, GenerationPart, Labels, Rows, TenantId, TimeRange, Timestamp};
 use skald_rpc::{
     Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, TailError, TailRequest, TailStream,
@@ -106,6 +107,12 @@ impl World {
             metrics: Metrics::register(&mut Default::default()),
         });
         World { querier, ingester, catalog, deletes, store, disk: DiskId(1), generations: 0 }
+    }
+
+    /// Creates or replaces a lookup table.
+    pub(crate) fn store_table(&self, tenant: &TenantId, name: &str, key: TableKey, csv: &str) {
+        let put = self.querier.lookup_tables().put(tenant, name, key, csv.to_owned().into());
+        futures::executor::block_on(tokio::task::unconstrained(put)).expect("a valid table");
     }
 
     /// Puts rows into memory.

@@ -30,6 +30,7 @@ mod schedule;
 mod send;
 mod size;
 mod stored;
+mod table_users;
 mod unit_test;
 mod yaml;
 
@@ -40,6 +41,7 @@ pub use registry::FOLDER as RULES;
 pub use ruler::{GroupOwnership, OwnsAllGroups, Ruler, RulerDependencies, StartError};
 pub use saved::FOLDER as ALERTS;
 pub use send::{SettingProblem, SettingsError, check_alertmanagers, check_settings};
+pub use table_users::TableUsers;
 pub use unit_test::{TestFile, TestResult};
 
 #[cfg(test)]

@@ -74,7 +74,7 @@ pub(crate) struct RulerState {
     pub(crate) metrics: Metrics,
     pub(crate) notifier: Notifier,
     pub(crate) recorder: Arc<Recorder>,
-    pub(crate) registry: Registry,
+    pub(crate) registry: Arc<Registry>,
     pub(crate) saved: SavedStates,
     /// Rules were changed by the API.
     pub(crate) changed: Notify,
@@ -128,7 +128,7 @@ impl Ruler {
             batcher: QueryBatcher::new(querier.clone(), seams.clone()),
             notifier: Notifier::new(delivery.clone())?,
             recorder: Recorder::open(delivery, data_dir, disk_id)?,
-            registry: Registry::new(store.clone(), seams.clone(), &config, metrics.broken_files.clone()),
+            registry: Arc::new(Registry::new(store.clone(), seams.clone(), &config, metrics.broken_files.clone())),
             saved: SavedStates::new(store),
             changed: Notify::new(),
             reading: Arc::default(),

@@ -66,8 +66,8 @@ async fn refuse_unknown(State(route): State<&'static Route>, request: Request, n
     if let Some(name) = asking(in_url.filter(|(name, _)| !(has_dry_run && name == "dry_run"))) {
         return refuse(&name, has_dry_run);
     }
-    // Entries and rules may be large, and may contain any text.
-    if route.action == Action::Push || *route == route::SET_GROUP {
+    // Entries, rules and tables may be large, and may contain any text.
+    if route.action == Action::Push || [&route::SET_GROUP, &route::PUT_TABLE].contains(&route) {
         return next.run(Request::from_parts(head, body)).await;
     }
     let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else { return refuse_body() };
@@ -93,7 +93,7 @@ fn asks(name: &str, value: &str) -> bool {
         "count" => ["", "true", "yes", "on", "only"].contains(&&*bare(value)),
         "mode" | "action" => is_name(value) || bare(value) == "count",
         // These hold any text.
-        "query" | "reason" => false,
+        "key" | "query" | "reason" => false,
         _ if is_name(name) => !is_off(value),
         _ => bare(value) == "dryrun",
     }

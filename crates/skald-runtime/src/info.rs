@@ -43,7 +43,7 @@ impl Info {
             Ok(None) => self.access.with_grants(|grants| grants.only_tenant(caller?, Scope::Read))?,
             _ => tenancy::only(&tenancy::tenants_of(headers)).ok()?,
         };
-        let scopes = [Scope::Read, Scope::Write, Scope::Rules, Scope::Delete, Scope::Hold];
+        let scopes = [Scope::Read, Scope::Write, Scope::Rules, Scope::Delete, Scope::Hold, Scope::Tables];
         let is_granted =
             |caller| self.access.with_grants(|grants| scopes.iter().any(|scope| grants.streams(caller, *scope, &tenant).is_some()));
         caller.is_none_or(is_granted).then_some(tenant)

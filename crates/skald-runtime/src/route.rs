@@ -5,7 +5,7 @@
 
 use Action::{Change, Login, Push, Query, Status, Tail};
 use Needs::{Caller, Member, Nothing, Tenant};
-use Scope::{Admin, Delete, Hold, Monitor, Read, Rules, Write};
+use Scope::{Admin, Delete, Hold, Monitor, Read, Rules, Tables, Write};
 use http::Method;
 pub use skald_access::Scope;
 
@@ -105,6 +105,11 @@ table! {
         FACETS:                Tenant(Read),          Query,  GET POST    ["/skald/api/v1/facets"];
         HTTP_TAIL:             Tenant(Read),          Tail,   GET POST    ["/skald/api/v1/tail"];
         CHECK:                 Needs::Scope(Read),    Status, GET POST    ["/skald/api/v1/check"];
+
+        LIST_TABLES:           Tenant(Read),          Query,  GET         ["/skald/api/v1/tables"];
+        GET_TABLE:             Tenant(Read),          Query,  GET         ["/skald/api/v1/tables/{name}"];
+        PUT_TABLE:             Tenant(Tables),        Change, PUT         ["/skald/api/v1/tables/{name}"];
+        DELETE_TABLE:          Tenant(Tables),        Change, DELETE      ["/skald/api/v1/tables/{name}"];
 
         RULE_STATES:           Tenant(Read),          Query,  GET         ["/prometheus/api/v1/rules"];
         ALERTS:                Tenant(Read),          Query,  GET         ["/prometheus/api/v1/alerts"];

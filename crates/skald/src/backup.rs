@@ -7,6 +7,7 @@
 
 use crate::cli::args::BackupArgs;
 use skald_deletes::FOLDER as DELETES;
+use skald_lookup::FOLDER as LOOKUP_TABLES;
 use skald_model::seam::Disk;
 use skald_ruler::{ALERTS, RULES};
 use skald_runtime::{StdDisk, chain};
@@ -214,6 +215,20 @@ impl Copier<'_> {
             let folder = Path::new(ALERTS).join(tenant);
             for group in self.names_in(&from.objects.join(&folder))? {
                 self.file(&from.objects.join(&folder).join(&group), &to.join(&folder).join(&group))?;
+            }
+        }
+        self.lookup_tables(&from.objects.join(LOOKUP_TABLES), &to.join(LOOKUP_TABLES))
+    }
+
+    fn lookup_tables(&mut self, from: &Path, to: &Path) -> Result<(), BackupError> {
+        for tenant in self.names_in(from)? {
+            for name in self.names_in(&from.join(&tenant))? {
+                let (table, copy) = (from.join(&tenant).join(&name), to.join(&tenant).join(&name));
+                self.newest(&table, &copy)?;
+                // During an upload, a listing can miss both the new file and the old.
+                if !self.folders.contains(&copy) {
+                    self.newest(&table, &copy)?;
+                }
             }
         }
         Ok(())

@@ -27,6 +27,7 @@ mod golden;
 mod grafana;
 mod import;
 mod loghub;
+mod lookup_tables;
 mod manual;
 mod merging;
 mod object_store;

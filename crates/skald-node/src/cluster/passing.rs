@@ -5,12 +5,14 @@
 use super::http_client::{Connections, Unanswered};
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use futures::future::join_all;
 use http::header::{CONNECTION, HOST, ORIGIN, RETRY_AFTER};
 use http::{HeaderValue, StatusCode, Uri, Version};
 use http_body_util::{BodyExt, Limited};
 use serde_json::{Value, json};
+use skald_lookup::LookupTables;
 use skald_model::seam::{Seams, within};
 use skald_ring::Ring;
 use skald_rpc::put_trace;
@@ -30,14 +32,16 @@ struct Proxy {
     connections: Connections,
 }
 
-/// Routes of distributors and rulers. `seams` are those for calls to their HTTP ports.
-pub(super) fn routes(ring: Ring, seams: Seams) -> Routes {
+/// Routes of distributors and rulers. `seams` are those for calls to their HTTP ports. `delete_table` answers while no ruler runs.
+pub(super) fn routes(ring: Ring, seams: Seams, tables: LookupTables, delete_table: Routes) -> Routes {
+    let proxy = Proxy { ring, connections: Connections::new(seams.clone()), seams };
     let routes =
         Routes::new().on(&route::PUSH, push).on(&route::OTLP_PUSH, push).on(&route::RULE_STATES, list_all).on(&route::ALERTS, list_all);
     [&route::LIST_RULES, &route::LIST_NAMESPACE, &route::SET_GROUP, &route::DELETE_NAMESPACE, &route::GET_GROUP, &route::DELETE_GROUP]
         .into_iter()
         .fold(routes, |routes, route| routes.on(route, rules))
-        .with_state(Proxy { ring, connections: Connections::new(seams.clone()), seams })
+        .with_state(proxy.clone())
+        .merge(delete_table.layer(from_fn_with_state((proxy, tables), delete_at_ruler)))
 }
 
 async fn push(State(proxy): State<Proxy>, request: Request) -> Response {
@@ -50,6 +54,16 @@ async fn rules(State(proxy): State<Proxy>, request: Request) -> Response {
         return (StatusCode::NOT_FOUND, "page not found: no ruler is running\n").into_response();
     }
     proxy.pass_on("ruler", || proxy.ring.ruler_addresses(), request).await.unwrap_or_else(|why| unavailable(&why))
+}
+
+/// A table must stay while a rule names it, and only rulers are sure to have the rule files.
+async fn delete_at_ruler(State((proxy, tables)): State<(Proxy, LookupTables)>, request: Request, here: Next) -> Response {
+    if proxy.ring.ruler_addresses().is_empty() {
+        return here.run(request).await;
+    }
+    let answer = proxy.pass_on("ruler", || proxy.ring.ruler_addresses(), request).await;
+    tables.expire_cache();
+    answer.unwrap_or_else(|why| unavailable(&why))
 }
 
 impl Proxy {

@@ -1,6 +1,6 @@
 use super::bucket::{self, AWAY_AFTER, BucketUse};
 use super::{Joined, StoreCheck, bucket_of, dialer, instance_address, instance_id, passing};
-use crate::{Failure, Objects, Site, page, ring};
+use crate::{Failure, Objects, Site, page, ring, rules};
 use async_trait::async_trait;
 use skald_deletes::{BookNotifier, Deletes};
 use skald_model::seam::{Clock, within};
@@ -8,6 +8,7 @@ use skald_querier::{Peer, Peers, Querier};
 use skald_replicas::Replicas;
 use skald_ring::{Records, Ring};
 use skald_rpc::{Ingester, ReadFailure, ShareClient, ShareEvaluator, share_routes};
+use skald_ruler::TableUsers;
 use skald_runtime::{ComponentStatus, Gate, Routes, Runtime, route};
 use skald_store::{Catalog, DataDir, ReadQueued, StoreError};
 use std::collections::HashMap;
@@ -73,12 +74,15 @@ pub async fn query(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fa
     let (ring, address, dialer) = (joined.ring.clone(), instance_address(&runtime, gate.serving().grpc)?, dialer(&runtime)?);
     let connect = move |address: &str| Some(Arc::new(ShareClient::connect_lazy(address, &dialer).ok()?) as Arc<dyn ShareEvaluator>);
     let querier = querier.with_peers(querier_peers(ring.clone(), address.clone(), connect));
+    let table_users = TableUsers::new(objects.catalog.store().clone(), site.seams.clone(), &site.config.ruler_with_storage());
+    let delete_table = rules::delete_table_route(&querier, table_users);
     let routes = querier
         .routes()
         .service(&route::SHARE_CALLS, share_routes(Arc::new(querier.clone())))
         .merge(site.delete_routes(&objects.deletes, &querier))
+        .merge(querier.lookup_tables().routes())
         .merge(site.page_routes(&runtime)?)
-        .merge(passing::routes(ring.clone(), runtime.http_calls()?.seams));
+        .merge(passing::routes(ring.clone(), runtime.http_calls()?.seams, querier.lookup_tables().clone(), delete_table));
     page::announce(&runtime, gate.serving());
     answering.open(&runtime, routes);
     runtime.on_stop("place among the queriers", ring.announce_querier(&instance_id(&runtime)?, &address).end());

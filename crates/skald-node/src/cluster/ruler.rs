@@ -1,7 +1,7 @@
 use super::bucket::BucketUse;
 use super::querier::QuerierProcess;
 use super::{instance_address, instance_id};
-use crate::Failure;
+use crate::{Failure, rules};
 use skald_model::TenantId;
 use skald_ring::{Records, Ring};
 use skald_ruler::GroupOwnership;
@@ -18,7 +18,8 @@ pub async fn rule(runtime: Runtime, records: Arc<dyn Records>) -> Result<(), Fai
     let QuerierProcess { site, joined, objects, querier, gate, .. } = &answering;
     let (ring, address) = (joined.ring.clone(), instance_address(&runtime, gate.serving().http)?);
     let ruler = site.ruler(objects, querier.clone(), Arc::new(SharedGroups { ring: ring.clone(), address: address.clone() }))?;
-    answering.open(&runtime, ruler.routes());
+    let routes = ruler.routes().merge(rules::delete_table_route(querier, ruler.table_users()));
+    answering.open(&runtime, routes);
     let alive = ring.announce_ruler(&instance_id(&runtime)?, &address);
     runtime.on_stop("place among the rulers", alive.end());
     ruler.start();

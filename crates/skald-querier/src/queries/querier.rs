@@ -18,7 +18,9 @@ use crate::sources::copies::OverlapCache;
 use crate::sources::reader::Reader;
 use skald_config::{Config, Limits, TenantLimits};
 use skald_deletes::Deletes;
+use skald_logql::exec::Partners;
 use skald_logql::plan::Rewrites;
+use skald_lookup::LookupTables;
 use skald_model::seam::{Clock, CpuPool, Seams, Spawner};
 use skald_model::{TenantId, Timestamp};
 use skald_rpc::Ingester;
@@ -28,6 +30,8 @@ use std::time::Duration;
 
 /// Queued queries may use the memory limit of running queries divided by this.
 const WAITING_SHARE: u64 = 4;
+/// The same for the cache of lookup tables.
+const LOOKUP_SHARE: u64 = 2;
 
 /// A querier's dependencies.
 pub struct QuerierDependencies {
@@ -53,6 +57,7 @@ struct Inner {
     ingester: Arc<dyn Ingester>,
     catalog: Arc<Catalog>,
     deletes: Deletes,
+    lookup_tables: LookupTables,
     lanes: Arc<Lanes>,
     memory: MemoryPool,
     limits: Arc<dyn TenantLimits>,
@@ -84,6 +89,7 @@ impl Querier {
         };
         metrics.memory_limit.set(i64::try_from(of_querier.memory_budget.0).unwrap_or(i64::MAX));
         let inner = Inner {
+            lookup_tables: LookupTables::new(catalog.store().clone(), seams.clone(), of_querier.memory_budget.0 / LOOKUP_SHARE),
             ingester,
             catalog,
             deletes,
@@ -206,13 +212,14 @@ impl Querier {
         &self.inner.deletes
     }
 
+    /// The lookup tables in its store. What is changed through them shows in its next query.
+    pub fn lookup_tables(&self) -> &LookupTables {
+        &self.inner.lookup_tables
+    }
+
     /// `None` if the tenant has no such table.
-    pub(crate) async fn lookup_table(
-        &self,
-        _tenant: &TenantId,
-        _name: &str,
-    ) -> Result<Option<Arc<skald_logql::exec::Partners>>, QueryError> {
-        Err(QueryError::Unsupported("this server stores no lookup tables"))
+    pub(crate) async fn lookup_table(&self, tenant: &TenantId, name: &str) -> Result<Option<Arc<Partners>>, QueryError> {
+        Ok(self.inner.lookup_tables.get(tenant, name).await?)
     }
 
     /// Creates a caller for `tenants` with their current limits.
@@ -277,6 +284,15 @@ mod tests {
     use futures::FutureExt;
     use skald_logql::exec::Selector;
     use skald_model::TimeRange;
+
+    #[test]
+    fn a_lookup_table_is_found_only_in_its_tenant() {
+        let world = crate::testing::World::new(Config::default(), Limits::default());
+        let tenants = ["a", "b"].map(crate::testing::tenant);
+        world.store_table(&tenants[0], "users", skald_logql::exec::TableKey::Columns(vec!["user".into()]), "user\nann\n");
+        let is_found = |tenant| futures::executor::block_on(world.querier.lookup_table(&tenant, "users")).unwrap().is_some();
+        assert_eq!(tenants.map(is_found), [true, false]);
+    }
 
     #[test]
     fn a_question_for_series_ends_with_the_query_timeout() {

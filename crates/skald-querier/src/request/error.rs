@@ -6,6 +6,7 @@ use skald_deletes::DeletesError;
 use skald_logql::exec::EvalError;
 use skald_logql::plan::PlanError;
 use skald_logql::{MatchersError, ParseError};
+use skald_lookup::LookupError;
 use skald_model::ErrorKind;
 use skald_rpc::{SelectError, TailError};
 use skald_store::ReadError;
@@ -57,6 +58,8 @@ pub enum QueryError {
     /// The delete requests are unavailable, so deleted lines might be shown.
     #[error("find out what was deleted")]
     Deletes(#[from] DeletesError),
+    #[error(transparent)]
+    Lookup(#[from] LookupError),
     /// A line could seem to have no partner.
     #[error(
         "the subquery {subquery} is incomplete, so its join could be wrong; try again, or narrow its streams and times to leave this out: {why}"
@@ -99,6 +102,7 @@ impl QueryError {
             Self::TailDuration => ErrorKind::LimitExceeded,
             Self::Read(error) => error.kind(),
             Self::Deletes(error) => error.kind(),
+            Self::Lookup(error) => error.kind(),
             Self::QueueFull | Self::TooManyExports | Self::Disabled => ErrorKind::LimitExceeded,
             Self::Budget(error) => error.kind(),
             Self::Cancelled => ErrorKind::Cancelled,

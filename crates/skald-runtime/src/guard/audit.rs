@@ -23,7 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The parameters that are recorded. Any other might hold a secret.
-const PARAMETERS: [&str; 18] = [
+const PARAMETERS: [&str; 20] = [
     "copies",
     "dry_run",
     "end",
@@ -31,9 +31,11 @@ const PARAMETERS: [&str; 18] = [
     "force",
     "forget",
     "hold_id",
+    "key",
     "log_level",
     "match",
     "match[]",
+    "network",
     "query",
     "reason",
     "request_id",
@@ -216,8 +218,13 @@ fn record_of(head: &Parts) -> AuditRecord {
 
 /// The values of a repeated name are joined by line breaks.
 fn add_parameters(record: &mut AuditRecord, route: &Route, encoded: &[u8]) {
-    // The query of a delete often holds the very text that must be gone.
-    let is_recorded = |name: &&'static str| *name != "query" || route.needs != Needs::Tenant(Scope::Delete);
+    let is_recorded = |name: &&'static str| match *name {
+        // The query of a delete often holds the very text that must be gone.
+        "query" => route.needs != Needs::Tenant(Scope::Delete),
+        // Elsewhere it could be a gateway's API key.
+        "key" => route.needs == Needs::Tenant(Scope::Tables),
+        _ => true,
+    };
     for (name, value) in form_urlencoded::parse(encoded) {
         let Some(name) = PARAMETERS.into_iter().find(|known| *known == name).filter(is_recorded) else { continue };
         // A URL may have a password, or a signature as its query.

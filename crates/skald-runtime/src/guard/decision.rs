@@ -81,7 +81,7 @@ impl Decider {
         for (scope, tenant, streams) in granted {
             match header.narrow(Some(tenant).filter(|_| self.auth_enabled), streams)? {
                 Streams::All => {}
-                Streams::Only(_) if *scope == Scope::Hold => return Err(Denial::NotWholeTenant.into()),
+                Streams::Only(_) if scope.needs_whole_tenant() => return Err(Denial::NotWholeTenant(*scope).into()),
                 Streams::Only(policy) => terms.policies.push((tenant.clone(), policy)),
             }
         }

@@ -111,6 +111,12 @@ pub enum ClientCommand {
         #[command(subcommand)]
         command: RulesCommand,
     },
+    /// Manage lookup tables: CSV files that queries read with `join table`.
+    Tables {
+        /// What to do.
+        #[command(subcommand)]
+        command: super::tables::TablesCommand,
+    },
     /// Show a server's health: ring, WAL, queues, slow queries. Exits with 1 if something needs attention.
     Status,
     /// Show who the server takes the credential for, and what it may do.

@@ -295,6 +295,15 @@ impl Client {
         self.send(Method::POST, &self.url(path, &[]), headers, body).map(|answered| answered.status)
     }
 
+    /// Puts a CSV file, without retries.
+    ///
+    /// # Errors
+    /// The server rejected the request or the connection failed.
+    pub fn put_csv(&self, path: &str, parameters: &[(&str, String)], csv: &[u8], console: &mut Console) -> Result<Answered, ClientError> {
+        let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("text/csv"))]);
+        self.send(Method::PUT, &self.announce(path, parameters, console), headers, csv)
+    }
+
     /// Sends a request without a body, without retries.
     ///
     /// # Errors

@@ -38,6 +38,7 @@ mod settings;
 mod statistics;
 mod status;
 mod stored;
+mod tables;
 mod tail;
 mod time;
 mod token;
@@ -102,6 +103,7 @@ fn execute(cli: &Cli, ask: &ClientCommand, console: &mut Console) -> Result<u8, 
         ClientCommand::DetectedFields(args) => fields::run(&client, args, cli, console)?,
         ClientCommand::Delete { command } => delete::run(&client, command, cli, console)?,
         ClientCommand::Rules { command } => rules::run(&client, command, console)?,
+        ClientCommand::Tables { command } => tables::run(&client, command, cli, console)?,
         ClientCommand::Hold { command } => hold::run(&client, command, cli, console)?,
         ClientCommand::Retention(args) => return retention::run(args, console),
         ClientCommand::Verify(args) => return verify::run(args, &cli.connection.org_id, console),

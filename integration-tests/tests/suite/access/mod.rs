@@ -3,10 +3,10 @@
 
 mod audit;
 mod browser;
-mod callers;
+pub mod callers;
 mod credentials;
 mod expected_routes;
-mod files;
+pub mod files;
 mod issuers;
 mod policies;
 mod reloads;

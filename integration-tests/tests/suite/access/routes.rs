@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::net::TcpListener;
 use tonic::Code;
 
-const SCOPES: [&str; 7] = ["read", "write", "rules", "delete", "hold", "monitor", "admin"];
+const SCOPES: [&str; 8] = ["read", "write", "rules", "delete", "hold", "tables", "monitor", "admin"];
 
 /// Who asks. Each request is for the tenant `prod`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

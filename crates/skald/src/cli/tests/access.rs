@@ -30,6 +30,10 @@ const COMMANDS: &[&[&str]] = &[
     &["rules", "list"],
     &["rules", "get", "n", "g"],
     &["rules", "delete", "n"],
+    &["tables", "put", "t", "-", "--key-columns=a"],
+    &["tables", "list"],
+    &["tables", "get", "t"],
+    &["tables", "delete", "t"],
     &["status"],
     &["whoami"],
 ];
