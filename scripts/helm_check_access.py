@@ -47,7 +47,7 @@ def from_before_access(values: dict) -> list[dict]:
 
 
 def access_file(objects: list[dict]) -> dict:
-    return yaml.safe_load(secret_of(objects, "skald-access-file")["access.yaml"])
+    return yaml.safe_load(secret_of(objects, "skald-access-file")["access-2.yaml"])
 
 
 def expect_mode(what: str, objects: list[dict], wanted: str) -> None:
@@ -94,6 +94,16 @@ def check_kept() -> None:
         expect_mode(f"an earlier release with {values}", upgraded, "open")
         if secrets(upgraded):
             fail("an open release gets Secrets")
+
+
+def check_older_pods() -> None:
+    """They keep an access file without the scope that they do not know."""
+    objects = release({"access": {"grants": [{"to": ["user:grafana"], "scopes": ["tables"]}]}})
+    wanted = access_file(objects)
+    wanted["grants"].pop()
+    wanted["grants"][0]["scopes"].remove("tables")
+    if yaml.safe_load(secret_of(objects, "skald-access-file")["access.yaml"]) != wanted:
+        fail("the access file of older pods is not the current one without the scope tables")
 
 
 def check_rotation() -> None:
@@ -176,4 +186,4 @@ def check_notes() -> None:
             fail(f"{values}: the notes lack {text}, or show a token: {done.stderr}")
 
 
-CHECKS = [check_steps, check_kept, check_exposure, check_template, check_rotation, check_notes]
+CHECKS = [check_steps, check_kept, check_exposure, check_template, check_rotation, check_older_pods, check_notes]

@@ -157,7 +157,7 @@ def turning_access_on(release: Release) -> None:
     members = release.secrets()["skald-members"]
     for mode in ("optional", "required"):
         expect(["SKALD_ACCESS__KEY_FILE", "SKALD_ACCESS__FILE"], f"--set=access.mode={mode}")
-        if ("anonymous" in release.secrets()["skald-access-file"]["access.yaml"]) != (mode == "optional") or release.secrets()["skald-members"] != members:
+        if ("anonymous" in release.secrets()["skald-access-file"]["access-2.yaml"]) != (mode == "optional") or release.secrets()["skald-members"] != members:
             release.fail(f"with access.mode={mode}, the access file is wrong or the members' key has changed")
     if "proxyAuthenticates" not in upgrade("--set=access.mode=optional"):
         release.fail("a closed release with an ingress can be opened")
@@ -172,7 +172,7 @@ def secrets_kept(release: Release) -> None:
         release.run(release.program, "upgrade", "skald", release.options.chart, "--reset-values", "--set=agent.enabled=false")
         return release.secrets()
 
-    if "anonymous" in first["skald-access-file"]["access.yaml"] or upgrade() != first:
+    if "anonymous" in first["skald-access-file"]["access-2.yaml"] or upgrade() != first:
         release.fail("a new release is open, or an upgrade changes its Secrets")
     rotated = {"skald-members": {"keys": f"{first['skald-members']['keys']}\n{'k' * 32}"}, "skald-agent-token": {"token": "skald_new"}}
     for name, data in rotated.items():
@@ -182,7 +182,7 @@ def secrets_kept(release: Release) -> None:
     if any(now[name] != data for name, data in rotated.items()):
         release.fail("an upgrade undoes a rotation")
     for name in ("skald-admin-token", "skald-agent-token"):
-        listed = [hashlib.sha256(secrets[name]["token"].encode()).hexdigest() in now["skald-access-file"]["access.yaml"] for secrets in (first, now)]
+        listed = [hashlib.sha256(secrets[name]["token"].encode()).hexdigest() in now["skald-access-file"]["access-2.yaml"] for secrets in (first, now)]
         if listed != [False, True]:
             release.fail(f"the access file does not have just the new token of {name}")
 

@@ -79,7 +79,7 @@ mode, keySecret: what the last install or upgrade set, if there was one. A relea
   {{- end }}
   {{- $_ := set $users $name (set $user "tokens" $listed) }}
 {{- end }}
-{{- $everything := dict "scopes" (list "read" "write" "rules" "delete" "hold" "monitor" "admin") "tenants" (list "*") }}
+{{- $everything := dict "scopes" (list "read" "write" "rules" "delete" "hold" "tables" "monitor" "admin") "tenants" (list "*") }}
 {{- $own := $root.Values.config.auth_enabled | default false | ternary (dict "tenants" (list $root.Values.agent.tenant)) dict }}
 {{- $grants := list
   (merge (dict "to" (list "user:admin")) $everything)
@@ -88,6 +88,16 @@ mode, keySecret: what the last install or upgrade set, if there was one. A relea
   (dict "to" (list "user:monitoring") "scopes" (list "monitor")) }}
 {{- if ne (include "skald.accessMode" $root) "required" }}{{ $grants = append $grants (merge (dict "to" (list "anonymous")) $everything) }}{{ end }}
 {{- toYaml (dict "users" $users "issuers" ($access.issuers | default dict) "grants" (concat $grants ($access.grants | default list))) }}
+{{- end }}
+
+{{/* Takes an access file, and leaves out the scope that releases before 0.4.0 refuse. */}}
+{{- define "skald.withoutTablesScope" -}}
+{{- $file := fromYaml . }}
+{{- $grants := list }}
+{{- range $grant := $file.grants }}
+  {{- with without $grant.scopes "tables" }}{{ $grants = append $grants (set $grant "scopes" .) }}{{ end }}
+{{- end }}
+{{- toYaml (set $file "grants" $grants) }}
 {{- end }}
 
 {{- define "skald.tlsSecret" -}}
@@ -107,7 +117,7 @@ a container that restarts during an upgrade must not be told of files that its p
 - {name: SKALD_ACCESS__KEY_FILE, value: /etc/skald-access/keys}
 {{- end }}
 {{- if include "skald.hasAccessFile" . }}
-- {name: SKALD_ACCESS__FILE, value: /etc/skald-access/access.yaml}
+- {name: SKALD_ACCESS__FILE, value: /etc/skald-access/access-2.yaml}
 {{- end }}
 {{- if include "skald.tlsSecret" . }}
 - {name: SKALD_SERVER__HTTP_TLS__CERT_FILE, value: /etc/skald-tls/tls.crt}

@@ -36,7 +36,10 @@ kind: Secret
 metadata:
   {{- include "skald.metadata" (list . "access-file") | nindent 2 }}
 data:
-  access.yaml: {{ include "skald.accessFile" (list . $tokens) | b64enc | quote }}
+  {{- $file := include "skald.accessFile" (list . $tokens) }}
+  access-2.yaml: {{ b64enc $file | quote }}
+  # Pods of releases before 0.4.0 read this one, and must be able to restart during an upgrade.
+  access.yaml: {{ include "skald.withoutTablesScope" $file | b64enc | quote }}
 {{- if dig "enabled" true (.Values.dataSource | default dict) }}
 {{- /* What the chart cannot know, Grafana takes from its environment. */}}
 {{- $plain := dict "httpHeaderName1" "Authorization" }}
