@@ -383,7 +383,7 @@ impl Client {
             if let Some(timeout) = self.timeout {
                 request = request.timeout(timeout);
             }
-            if method == Method::POST {
+            if matches!(method, Method::POST | Method::PUT) {
                 // Some proxies want the length of an empty body too.
                 request = request.header(CONTENT_LENGTH, body.len()).body(body.to_vec());
             }
