@@ -131,6 +131,11 @@ impl FrameEntry {
 }
 
 impl BlockEntry {
+    /// False if all its lines are known to be JSON, or all logfmt.
+    pub fn may_have_plain_text(&self) -> bool {
+        self.ranges.is_none()
+    }
+
     /// Every stored part.
     pub fn extents(&self) -> impl Iterator<Item = &Extent> {
         let lines = self.frames.iter().map(|frame| &frame.extent).chain(self.fields.iter().map(|field| &field.extent));

@@ -49,7 +49,7 @@ impl Footer {
         }
     }
 
-    /// All blocks, in groups of neighbours that have the same column names.
+    /// All blocks, in groups of neighbours that have the same columns, and of which all or none may have plain text.
     pub fn alike_blocks(&self) -> impl Iterator<Item = &[BlockEntry]> {
         let ends = self.totals.last_alike.iter().map(|last| *last as usize + 1);
         ends.scan(0, |start, end| Some(&self.blocks[std::mem::replace(start, end)..end]))
@@ -73,7 +73,10 @@ impl Totals {
                 totals.summed.last_mut().expect("only the latest stream goes on").add(run);
             }
         }
-        let are_alike = |one: &BlockEntry, two: &BlockEntry| one.columns.iter().map(|c| &c.name).eq(two.columns.iter().map(|c| &c.name));
+        let are_alike = |one: &BlockEntry, two: &BlockEntry| {
+            let have_same_columns = one.columns.iter().map(|c| (&c.name, c.derived)).eq(two.columns.iter().map(|c| (&c.name, c.derived)));
+            have_same_columns && one.may_have_plain_text() == two.may_have_plain_text()
+        };
         totals.last_alike = blocks.chunk_by(are_alike).map(|alike| alike[alike.len() - 1].number).collect();
         totals.homes.shrink_to_fit();
         totals.summed.shrink_to_fit();

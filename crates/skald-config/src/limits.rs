@@ -1,13 +1,14 @@
 use crate::ruler::{AlertmanagerConfig, IgnoredKey, RawSettings};
 use crate::setting::settings;
 use crate::{BlockedQuery, ByteSize, OtlpConfig, Problem, StreamRetention};
+use skald_logql::exec::{LineFormat, OwnFormats};
 use skald_model::TenantId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 settings! {
-    /// Per-tenant limits, with the names and defaults of Loki's `limits_config`.
+    /// Per-tenant limits, with the names and most defaults of Loki's `limits_config`.
     pub struct Limits {
         /// Ingestion rate limit, in MiB per second.
         pub ingestion_rate_mb: f64,
@@ -71,8 +72,8 @@ settings! {
         pub out_of_order_time_window: Duration,
         /// Maximum `limit` of a log query; 0 is no limit.
         pub max_entries_limit_per_query: usize,
-        /// Maximum series returned by a metric query.
-        pub max_query_series: usize,
+        /// Maximum series returned by a metric query. If it is unset, an instant query may return 100,000, and range queries, rules and Logs Drilldown 500.
+        pub max_query_series: Option<usize>,
         /// Maximum time range of a query; 0 is no limit.
         pub max_query_length: Duration,
         /// How far back a query may look; 0 is no limit.
@@ -102,6 +103,8 @@ settings! {
         pub minimum_labels_number: usize,
         /// No effect: `approx_topk` and `approx_count_distinct` always work, and are exact.
         pub shard_aggregations: Vec<String>,
+        /// The tenant's [own formats](parse-and-search.md#your-own-formats) for `| parse` and facets, each with a `selector`, and a `pattern` or a `regexp`.
+        pub line_formats: Vec<LineFormat>,
         /// Whether the volume endpoints are enabled.
         pub volume_enabled: bool,
         /// Maximum series in a volume response.
@@ -210,8 +213,8 @@ impl Default for Limits {
             shard_streams: ShardStreams::default(),
             out_of_order_time_window: Duration::from_secs(3600),
             max_entries_limit_per_query: 5000,
-            max_query_series: 500,
-            max_query_length: Duration::from_secs(721 * 3600),
+            max_query_series: None,
+            max_query_length: Duration::from_secs(400 * 86_400),
             max_query_lookback: Duration::ZERO,
             max_query_range: Duration::ZERO,
             query_timeout: Duration::from_secs(60),
@@ -224,6 +227,7 @@ impl Default for Limits {
             required_labels: Vec::new(),
             minimum_labels_number: 0,
             shard_aggregations: Vec::new(),
+            line_formats: Vec::new(),
             volume_enabled: true,
             volume_max_series: 1000,
             max_concurrent_tail_requests: 10,
@@ -256,6 +260,16 @@ fn tighter<T: Ord + Default + Copy>(one: T, other: T) -> T {
 }
 
 impl Limits {
+    /// Maximum series of a range query or a rule.
+    pub fn series_max(&self) -> usize {
+        self.max_query_series.unwrap_or(500)
+    }
+
+    /// Maximum series of an instant query over tenants with these limits.
+    pub fn instant_series_max(of_tenants: &[Arc<Limits>]) -> usize {
+        of_tenants.iter().map(|limits| limits.max_query_series.unwrap_or(100_000)).fold(0, tighter)
+    }
+
     /// Limits on a query over two tenants: of each the one that bounds more.
     pub fn strictest(&self, other: &Limits) -> Limits {
         let mut required_labels = self.required_labels.clone();
@@ -265,7 +279,7 @@ impl Limits {
         let blocked_queries = self.blocked_queries.iter().chain(&other.blocked_queries).cloned().collect();
         Limits {
             max_entries_limit_per_query: tighter(self.max_entries_limit_per_query, other.max_entries_limit_per_query),
-            max_query_series: tighter(self.max_query_series, other.max_query_series),
+            max_query_series: self.max_query_series.or(other.max_query_series).map(|_| tighter(self.series_max(), other.series_max())),
             max_query_length: tighter(self.max_query_length, other.max_query_length),
             max_query_lookback: tighter(self.max_query_lookback, other.max_query_lookback),
             max_query_range: tighter(self.max_query_range, other.max_query_range),
@@ -315,6 +329,9 @@ impl Limits {
         self.blocked_queries.iter().for_each(|rule| rule.problems(&key, &mut blocked));
         let (mut of_streams, key) = (Vec::new(), format!("{prefix}.retention_stream"));
         self.retention_stream.iter().for_each(|rule| rule.problems(&key, &mut of_streams));
+        for why in self.line_formats.chunks(1).filter_map(|format| OwnFormats::compile(format).err()) {
+            must(false, "line_formats", why);
+        }
         let identifier_fits = !self.max_line_size_truncate
             || self.max_line_size == ByteSize(0)
             || self.max_line_size_truncate_identifier.len() as u64 <= self.max_line_size.0;

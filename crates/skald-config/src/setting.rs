@@ -3,6 +3,7 @@
 use crate::{AttributeRule, BlockedQuery, ByteSize, StreamRetention, duration};
 use figment::value::Value;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use skald_logql::exec::LineFormat;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -137,6 +138,7 @@ plain! {
     Vec<BlockedQuery> => "a list of rules with pattern, regex, hash, types and query_tags",
     BTreeMap<String, String> => "names and values",
     Vec<StreamRetention> => "a list of rules with selector, priority and period",
+    Vec<LineFormat> => "a list of rules with selector, and pattern or regexp",
     Vec<AttributeRule> => "a list of rules with action (index_label, structured_metadata or drop) and attributes or regex",
 }
 

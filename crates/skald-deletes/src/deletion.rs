@@ -1,6 +1,6 @@
 use crate::Request;
-use skald_logql::ast::Expr;
-use skald_logql::exec::{Batch, Pipeline, Probe, RequiredColumns, Scratch, Selection, Selector};
+use skald_logql::ast::{Expr, LabelFilter, Stage};
+use skald_logql::exec::{Batch, LineFormat, Pipeline, Probe, RequiredColumns, Scratch, Selection, Selector};
 use skald_logql::plan::{Direction, LogPlan, Params};
 use skald_model::{Labels, TimeRange, Timestamp};
 use std::collections::BTreeSet;
@@ -98,6 +98,33 @@ pub fn undeleted(deletions: &[Arc<Deletion>], batch: &Batch<'_>, scratch: &mut S
     }
 }
 
+/// Refuses a query whose lines depend on more than themselves. `formats` are the tenant's own.
+pub(crate) fn check_lasting(query: &str, formats: &[LineFormat]) -> Result<(), String> {
+    let Ok(Expr::Log(log)) = skald_logql::parse(query) else { return Ok(()) };
+    if log.joins().next().is_some() {
+        return Err("a delete cannot use join, since its partners can change; query the values first, and name them in a filter".to_owned());
+    }
+    let uses_fields = log.stages.contains(&Stage::Parse) && !log.stages.iter().all(ignores_fields);
+    let selector = uses_fields.then(|| Selector::compile(&log.matchers).ok()).flatten();
+    let Some(format) = selector.and_then(|selector| formats.iter().position(|format| format.may_cover(&selector))) else { return Ok(()) };
+    // The format's selector may name streams that the requester must not see.
+    Err(format!(
+        "a delete cannot use the fields of parse where line_formats apply, since they can change, and number {} may apply to these streams; \
+         write json, logfmt, pattern or regexp in place of parse, search with has, or narrow the selector",
+        format + 1
+    ))
+}
+
+fn ignores_fields(stage: &Stage) -> bool {
+    fn only_searches(filter: &LabelFilter) -> bool {
+        match filter {
+            LabelFilter::And(one, two) | LabelFilter::Or(one, two) => only_searches(one) && only_searches(two),
+            _ => matches!(filter, LabelFilter::Has { .. }),
+        }
+    }
+    matches!(stage, Stage::Parse | Stage::LineFilter(_)) || matches!(stage, Stage::LabelFilter(filter) if only_searches(filter))
+}
+
 /// Whether a query does more than choose streams.
 pub(crate) fn has_stages(query: &str) -> Result<bool, NoLogQuery> {
     Ok(!compile(query)?.1.passes_everything())
@@ -105,7 +132,7 @@ pub(crate) fn has_stages(query: &str) -> Result<bool, NoLogQuery> {
 
 fn compile(query: &str) -> Result<(Selector, Pipeline), NoLogQuery> {
     let Ok(Expr::Log(log)) = skald_logql::parse(query) else { return Err(NoLogQuery) };
-    // Use a fixed time, so that every process evaluates the query the same way.
+    // Use a fixed time and no line formats, so that every process evaluates the query the same way.
     let pipeline = LogPlan::filter(&log, &Params::over(Timestamp(0), Timestamp(0))).map_err(|_| NoLogQuery)?;
     Ok((Selector::compile(&log.matchers).map_err(|_| NoLogQuery)?, pipeline))
 }

@@ -3,7 +3,7 @@
 mod holds;
 mod time;
 
-use crate::deletion::{NoLogQuery, has_stages};
+use crate::deletion::{NoLogQuery, check_lasting, has_stages};
 use crate::requester::Requester;
 use crate::service::{Deletes, DeletesError};
 use crate::{Count, CountError, EntryCounter};
@@ -162,6 +162,7 @@ impl DeleteParameters {
         if query.is_empty() {
             return Err(invalid("query not set"));
         }
+        check_lasting(query, &api.limits.limits(&tenant).line_formats).map_err(Refused::Invalid)?;
         let has_stages = has_stages(query).map_err(|NoLogQuery| invalid("invalid query expression"))?;
         let now = api.clock.now();
         let start = time(get("start"), "start")?.ok_or_else(|| invalid("start time not set"))?;

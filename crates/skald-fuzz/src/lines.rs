@@ -43,6 +43,10 @@ pub(crate) const LINE: Target = Target {
         "\0",
         "10.0.0.1",
         "::1",
+        "] \"",
+        "%2",
+        "\\x",
+        " from ",
         "GET",
         "/x?y",
         "'",
@@ -113,7 +117,13 @@ pub(crate) const PATTERN: Target = Target {
     },
 };
 
-const LINES: [&str; 5] = [
+const LINES: [&str; 11] = [
+    r#"a:80 ::1 - u [1/Jan/2026:10:00:00 +0000] "GET /%61b?a=x+y HTTP/1.1" 200 5 "http://A.b/?c=d" "\x22" 4 0.5 [a] [] 10.0.0.1:80"#,
+    r#"::1 - - [1] "GET / HTTP/1.1" 200 5 "-" "-" 4 "a" "b" 500ms"#,
+    r#"[2026-01-15T10:00:00Z] "PUT /ab HTTP/2" 503 - 1 9 500 - "::1,::2" "a" "b" "c" "d""#,
+    r#"E0115 10:00:00.1   1 a.go:7] "request served" a=x {"b":{"a":[1]}}"#,
+    "Jan  5 10:00:00 a sshd[1]: message repeated 2 times: [ Failed publickey for invalid user u from ::1 port 5 ssh2: a]",
+    "2026-01-15T10:00:00+01:00 a k3s: a=x",
     r#"{"a":"x","b":{"a":[1,{"c":null}],"b":-1.5e9},"_entry":"inner a=b","ip":"10.0.0.1","é":"\u00e9\n\"\ud83d\ude00"}"#,
     r#"a=x b="y \"z\"" d=1.5s e=5KiB c= f ip=::1 msg="request served""#,
     "\x1b[31m10.0.0.1 - GET /x?y HTTP/1.1\" 200 17\x1b[0m",
@@ -121,7 +131,7 @@ const LINES: [&str; 5] = [
     "",
 ];
 
-const STAGES: [&str; 18] = [
+const STAGES: [&str; 26] = [
     "| json",
     "| json a, b=\"b.a\", c=\"[0]\", d=\"_entry\", e=\"b.a[1].c\"",
     "| logfmt",
@@ -140,6 +150,14 @@ const STAGES: [&str; 18] = [
     "| json | line_format \"{{.a}}{{__line__}}{{.b_b | trunc -3 | title}}\"",
     "| json | label_format x=a, y=\"{{.b_b}}\" | keep x, y, a=~\".*\"",
     "| json | drop a, b_b!=\"\" | a=\"\"",
+    "| parse",
+    "| parse | path=`/ab` or level=`error` or result=`failed`",
+    "| parse | duration=`0.500` or referrer_host=`a.b` or msg=`request served`",
+    "| parse | url referrer | referrer_query_c=`d`",
+    "| parse | any(b_a) > 0",
+    "| has(`request served`) or has(`É`)",
+    "| has(`10.0.0.1`) or has(`get /x*`)",
+    "| not has(`::1`)",
 ];
 
 /// Runs `stages` on a line and returns the labels and lines, or `None` if they are not a valid query.

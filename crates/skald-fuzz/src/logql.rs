@@ -3,7 +3,7 @@
 use crate::Target;
 use crate::lines::ask;
 use skald_logql::ast::Expr;
-use skald_logql::plan::{Params, Rewrites, plan};
+use skald_logql::plan::{Params, Rewrites, joins};
 use skald_logql::{check, parse, pretty, without_arrangement};
 use skald_model::Timestamp;
 
@@ -31,7 +31,7 @@ pub(crate) const QUERY: Target = Target {
                 Err(error) => assert!(!text.is_ascii(), "{text} was printed as {printed}: {error}"),
             }
         }
-        if let Err(error) = plan(&expr, &Params::over(Timestamp(0), Timestamp(1_000_000_000))) {
+        if let Err(error) = joins(&expr, &Params::over(Timestamp(0), Timestamp(1_000_000_000))) {
             drop((error.kind(), error.to_string()));
         }
     },
@@ -96,6 +96,9 @@ pub(crate) const TEMPLATE: Target = Target {
 };
 
 const QUERIES: &[&str] = &[
+    r#"{a="b"} | parse | has("ann@*") or not has(`é`) and any(c) >= 5 | url d | parse != "e""#,
+    r#"sum by (c_d) (sum_over_time({a="b"} | parse | unnest c | join left table "t" on (ip=network) take (e) | unwrap c_n [1h]))"#,
+    r#"{a="b"} | join ({a="c"} | join not ({a="d"}) on (u) after 1h) on (u, v=w) before 10m take first (x, y=z) count n | n > 1"#,
     r#"{a="b"} | json | sort by (took desc, b) | dedup a, b != "c" | context before 3 after 5 | dedup="x""#,
     r#"sum(approx_count_distinct(user, {a="b"} | logfmt [5m]) by (app)) / approx_topk(2, rate({a="b"}[1m]))"#,
     "/* one */ {a=\"b\"} // two\n|= `c` # three\n/* four */",
@@ -169,6 +172,19 @@ const WORDS: &[&str] = &[
     "| keep",
     "| unwrap",
     "| dedup a",
+    "| parse",
+    "has(",
+    "not",
+    "any(",
+    "| url a",
+    "| unnest a",
+    "| join",
+    "left",
+    "table",
+    "after",
+    "take",
+    "first",
+    "count",
     "| sort by (a desc)",
     "| context",
     "before",

@@ -112,6 +112,8 @@ pub enum Stage {
     Drop(Vec<NamedOrMatcher>),
     /// `| keep a, b="c"`
     Keep(Vec<NamedOrMatcher>),
+    /// `| parse`
+    Parse,
     /// `| url referrer`
     Url(String),
     /// `| unnest items`
@@ -197,6 +199,11 @@ pub enum LabelFilter {
     Or(Box<LabelFilter>, Box<LabelFilter>),
     /// `any(a) = "b"`. It holds one comparison.
     Any(Box<LabelFilter>),
+    /// `has("a*")`, or `not has("a*")`.
+    Has {
+        text: String,
+        negated: bool,
+    },
     Text(Matcher),
     Number {
         name: String,
@@ -233,7 +240,7 @@ impl LabelFilter {
     pub fn reads_line(&self) -> bool {
         match self {
             Self::And(one, two) | Self::Or(one, two) => one.reads_line() || two.reads_line(),
-            Self::Any(_) => true,
+            Self::Any(_) | Self::Has { .. } => true,
             Self::Text(_) | Self::Number { .. } | Self::Duration { .. } | Self::Bytes { .. } | Self::Ip { .. } => false,
         }
     }

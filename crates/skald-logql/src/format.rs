@@ -112,6 +112,7 @@ impl Display for Stage {
             }
             Self::Regexp(pattern) => write!(f, "| regexp {}", Quoted(pattern)),
             Self::Pattern(pattern) => write!(f, "| pattern {}", Quoted(pattern)),
+            Self::Parse => f.write_str("| parse"),
             Self::Url(name) => write!(f, "| url {name}"),
             Self::Unnest(name) => write!(f, "| unnest {name}"),
             Self::Join(join) => join.fmt(f),
@@ -185,6 +186,7 @@ impl Display for LabelFilter {
         match self {
             Self::And(left, right) => write!(f, "( {left} , {right} )"),
             Self::Or(left, right) => write!(f, "( {left} or {right} )"),
+            Self::Has { text, negated } => write!(f, "{}has({})", if *negated { "not " } else { "" }, Quoted(text)),
             Self::Any(comparison) => {
                 let text = comparison.to_string();
                 let (name, rest) = text.split_at(text.find(['=', '!', '<', '>']).unwrap_or(0));

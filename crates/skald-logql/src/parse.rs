@@ -17,6 +17,7 @@ mod token;
 
 pub use arrangement::without_arrangement;
 pub use join::{is_table_name, table_error};
+pub(crate) use {check::regexp_stage as check_regexp, pattern::check as check_pattern};
 
 use crate::ast::{Expr, Matcher};
 use skald_model::ErrorKind;

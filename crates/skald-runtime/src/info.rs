@@ -59,7 +59,7 @@ impl Info {
             "rule_changes": ruler.enable_api && ruler.storage.local_directory().is_none(),
             "limits": {
                 "max_entries": Some(limits.max_entries_limit_per_query).filter(|max| *max > 0),
-                "max_series": limits.max_query_series,
+                "max_series": limits.series_max(),
                 "max_range_seconds": seconds(limits.max_query_length),
                 "lookback_seconds": seconds(limits.max_query_lookback),
                 "retention_seconds": seconds(limits.retention_period),
@@ -116,7 +116,7 @@ mod tests {
         let want = json!({
             "version": env!("CARGO_PKG_VERSION"), "tenancy": false, "access": "off", "login": {"issuers": [], "passwords": false},
             "tenant": {"name": "fake", "deletes": false, "holds": true, "rule_changes": true, "limits":
-                {"max_entries": 5000, "max_series": 500, "max_range_seconds": 2_595_600, "lookback_seconds": null, "retention_seconds": null}},
+                {"max_entries": 5000, "max_series": 500, "max_range_seconds": 34_560_000, "lookback_seconds": null, "retention_seconds": null}},
         });
         assert_eq!(ask(&config, Limits::default(), &[(TENANT, "ignored")]), want);
         config.ruler.enable_api = false;

@@ -6,6 +6,7 @@ use super::frame::Cursor;
 use super::render::is_pattern;
 use super::{ColumnarFrame, MARKER_MIN, Syntax};
 use crate::FormatError;
+use std::borrow::Cow;
 use std::io::Write;
 
 /// A shape of JSON or logfmt.
@@ -43,26 +44,9 @@ impl ColumnarFrame<'_> {
         Some(outline)
     }
 
-    /// For each shape of plain text, whether a line of it may have one of two bytes, which must not be digits or letters. False for the
-    /// other shapes.
-    ///
-    /// # Errors
-    /// If the frame is corrupt.
-    pub fn texts_with(&mut self, [one, other]: [u8; 2]) -> Result<Vec<bool>, FormatError> {
-        let (shapes, mut of_columns) = (self.shapes.clone(), vec![None; self.columns.len()]);
-        let has = |text: &[u8]| memchr::memchr2(one, other, text).is_some();
-        let mut found = vec![false; shapes.list.len()];
-        for number in (0..shapes.list.len()).filter(|number| shapes.list[*number].syntax.is_none()) {
-            found[number] = has(&shapes.text(number, &self.texts));
-            for column in shapes.slots_of(number).iter().map(|slot| usize::from(slot.column)) {
-                if of_columns[column].is_none() {
-                    let words = self.load_text(column)?;
-                    of_columns[column] = Some(has(&self.texts[words.range()]));
-                }
-                found[number] |= of_columns[column] == Some(true);
-            }
-        }
-        Ok(found)
+    /// The text of a shape, with [`SLOT`](super::SLOT) for each value.
+    pub fn shape_text(&self, shape: u16) -> Cow<'_, [u8]> {
+        self.shapes.text(shape.into(), &self.texts)
     }
 
     /// Visits `rows`, which must ascend, with the place of each of their slots' values in its column.

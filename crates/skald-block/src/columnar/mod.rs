@@ -30,6 +30,7 @@ mod shape;
 mod slots;
 mod split;
 mod syntax;
+mod terms;
 #[cfg(test)]
 mod tests;
 mod vector;

@@ -60,9 +60,11 @@ impl ColumnarFrame<'_> {
                 *left -= 1;
                 self.search_literal(literal, *ignore_case)
             }
-            FilterQuery::Or(_) | FilterQuery::Contains { .. } | FilterQuery::MetadataEquals { .. } | FilterQuery::FieldEquals { .. } => {
-                Ok(None)
-            }
+            FilterQuery::Or(_)
+            | FilterQuery::Contains { .. }
+            | FilterQuery::MetadataEquals { .. }
+            | FilterQuery::MetadataContains { .. }
+            | FilterQuery::FieldEquals { .. } => Ok(None),
         }
     }
 
@@ -79,22 +81,26 @@ impl ColumnarFrame<'_> {
         let Search { automaton, in_words, entering, .. } = search;
         let mut in_values = Vec::with_capacity(in_words.len());
         for (column, in_words) in in_words.iter().enumerate() {
-            in_values.push(self.search_values(column, in_words, &automaton, entering[column])?);
+            let in_value = |value: &[u8]| if automaton.run(entering[column], value).1 { automaton.confirm(value) } else { Match::No };
+            in_values.push(self.search_values(column, in_words, in_value)?);
         }
+        Ok(Some(self.best_of_rows(&in_shapes, &in_values)))
+    }
+
+    pub(super) fn best_of_rows(&self, in_shapes: &[Match], in_values: &[Vec<Match>]) -> Vec<Match> {
         let mut found: Vec<Match> = self.rows.iter().map(|shape| in_shapes[usize::from(*shape)]).collect();
         if in_values.iter().any(|values| !values.is_empty()) {
-            self.mark_rows(&in_values, &mut found);
+            self.mark_rows(in_values, &mut found);
         }
-        Ok(Some(found))
+        found
     }
 
     /// Whether a match can end in each value of a column. Empty if `in_words` is.
-    fn search_values(
+    pub(super) fn search_values(
         &mut self,
         column: usize,
         in_words: &[Match],
-        automaton: &Automaton,
-        entering: u64,
+        mut in_value: impl FnMut(&[u8]) -> Match,
     ) -> Result<Vec<Match>, FormatError> {
         if in_words.is_empty() {
             return Ok(Vec::new());
@@ -108,8 +114,7 @@ impl ColumnarFrame<'_> {
             let places = positions(ids.len(), |place| needs_digits[usize::from(ids[place])]);
             let before = self.texts.len();
             for (value, place) in self.values_at(column, places.clone())?.into_iter().zip(places) {
-                let value = &self.texts[value.range()];
-                found[place as usize] = if automaton.run(entering, value).1 { automaton.confirm(value) } else { Match::No };
+                found[place as usize] = in_value(&self.texts[value.range()]);
             }
             self.texts.truncate(before);
         }
@@ -137,12 +142,12 @@ fn is_short(query: &FilterQuery) -> bool {
         FilterQuery::And(all) => all.iter().all(is_short),
         FilterQuery::Or(any) => any.iter().any(is_short),
         FilterQuery::Contains { literal, .. } => literal.len() < 4,
-        FilterQuery::MetadataEquals { .. } | FilterQuery::FieldEquals { .. } => true,
+        FilterQuery::MetadataEquals { .. } | FilterQuery::MetadataContains { .. } | FilterQuery::FieldEquals { .. } => true,
     }
 }
 
 /// Bit `i` of a state is set if the latest input can match the first `i + 1` bytes of the literal.
-struct Automaton {
+pub(super) struct Automaton {
     /// For each byte, a mask of the positions in the literal that it matches.
     places: [u64; 256],
     last: u64,
@@ -152,7 +157,7 @@ struct Automaton {
 }
 
 impl Automaton {
-    fn new(literal: &[u8], ignore_case: bool) -> Self {
+    pub(super) fn new(literal: &[u8], ignore_case: bool) -> Self {
         let whole = Finder::new(&if ignore_case { literal.to_ascii_lowercase() } else { literal.to_vec() }).into_owned();
         // A match of `"level":"error"` would end in the shape of all rows. Without its last quote it ends in the word of a few.
         let literal = &literal[..literal.len().min(64)];
@@ -177,7 +182,7 @@ impl Automaton {
 
     /// Returns the state after `text` and whether a match ends in it.
     #[inline]
-    fn run(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
+    pub(super) fn run(&self, mut state: u64, text: &[u8]) -> (u64, bool) {
         let mut seen = 0;
         for byte in text {
             state = (state << 1 | 1) & self.places[usize::from(*byte)];

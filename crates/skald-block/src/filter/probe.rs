@@ -35,6 +35,8 @@ pub enum FilterQuery {
         /// Its value; an empty one passes every block.
         value: Vec<u8>,
     },
+    /// Some metadata value contains these bytes, in any ASCII case. Filters can tell that only of long ids.
+    MetadataContains { literal: Vec<u8> },
     /// The parser of `syntax` finds a field with exactly this value, which is printable ASCII without space, quote or backslash.
     /// With [`Syntax::Logfmt`], either parser may find it.
     FieldEquals { syntax: Syntax, value: Vec<u8> },
@@ -216,6 +218,7 @@ impl FilterIndex {
                     keys
                 }
             }
+            FilterQuery::MetadataContains { literal } => self.keys(literal, IdSource::Metadata, true, None),
             FilterQuery::FieldEquals { value, .. } if value.len() > VALUE_BYTES_MAX => Vec::new(),
             FilterQuery::FieldEquals { syntax, value } => {
                 let exempt = Some(&self.without_values[usize::from(*syntax == Syntax::Logfmt)]);

@@ -286,3 +286,18 @@ fn all_keys_of_loki_are_named_in_one_run() {
     ];
     assert!(error.lines().count() == wanted.len() && error.lines().zip(wanted).all(|(line, want)| line.contains(want)), "{error}");
 }
+
+#[test]
+fn a_wrong_line_format_is_refused() {
+    for (format, why) in [
+        ("selector: 'app=a', pattern: '<a>'", "no selector like"),
+        ("selector: '{}'", "needs a pattern or a regexp"),
+        ("selector: '{}', pattern: '<a>', regexp: b", "has both"),
+        ("selector: '{}', pattern: '<a><b>'", "consecutive capture"),
+        ("selector: '{}', regexp: 'a'", "named capture"),
+    ] {
+        let config: Config = serde_saphyr::from_str(&format!("limits_config: {{line_formats: [{{{format}}}]}}")).expect("it has the form");
+        let problems = config.validate().expect_err(format);
+        assert!(problems[0].key == "limits_config.line_formats" && problems[0].message.contains(why), "{problems:?}");
+    }
+}

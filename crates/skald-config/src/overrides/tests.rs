@@ -20,7 +20,7 @@ overrides:
 
 fn config() -> Config {
     let mut config = Config::defaults(Mode::Compactor, ByteSize::gib(4));
-    config.limits_config.max_query_series = 70;
+    config.limits_config.max_query_series = Some(70);
     config.runtime_config.file = Some(FILE.into());
     config
 }
@@ -39,11 +39,11 @@ fn loaded(text: &str) -> (Arc<TestDisk>, Result<Arc<Overrides>, ConfigError>) {
 fn tenants_have_their_own_limits_over_the_common_ones() {
     let overrides = loaded(GOOD).1.expect("the file is right");
     let small = overrides.limits(&tenant("small"));
-    assert_eq!((small.max_line_size, small.max_query_series), (ByteSize(200), 70));
+    assert_eq!((small.max_line_size, small.series_max()), (ByteSize(200), 70));
     assert_eq!(small.max_query_length, Duration::from_secs(7200));
     assert_eq!(small.required_labels, ["app"]);
     assert!(!overrides.limits(&tenant("team.a")).volume_enabled);
-    assert_eq!(overrides.limits(&tenant("17")).max_query_series, 3);
+    assert_eq!(overrides.limits(&tenant("17")).series_max(), 3);
     assert_eq!(*overrides.limits(&tenant("other")), config().limits_config);
 }
 

@@ -6,6 +6,7 @@ use axum::Router;
 use axum::body::Body;
 use http_body_util::BodyExt;
 use skald_config::Limits;
+use skald_logql::exec::LineFormat;
 use skald_runtime::identified;
 use skald_store::MemoryStore;
 use skald_testkit::SimWorld;
@@ -34,7 +35,8 @@ fn server(mode: &str) -> Server {
 fn guarded_server(mode: &str, guard: impl FnOnce(&SimWorld, Routes) -> Router) -> Server {
     let (world, store) = (SimWorld::new(1), Arc::new(MemoryStore::new()));
     let deletes = Deletes::new(store.clone(), world.seams(), Arc::new(NoOtherProcess));
-    let limits = Limits { deletion_mode: mode.to_owned(), ..Limits::default() };
+    let own = LineFormat { selector: "{app=~`old.*`}".into(), pattern: "<user> <_>".into(), regexp: String::new() };
+    let limits = Limits { deletion_mode: mode.to_owned(), line_formats: vec![own], ..Limits::default() };
     let routes = routes(deletes, Arc::new(Nanoseconds), Arc::new(limits), world.clock.clone(), Duration::from_secs(86_400));
     Server { router: guard(&world, routes), world, store }
 }
@@ -162,4 +164,21 @@ async fn wrong_requests_are_refused_in_the_words_of_loki() {
     assert_eq!(server.call("POST", &format!("{ALL}&max_interval=bad")).await.0, 204, "without stages nobody asks for it");
     let (status, text, _) = self::server("disabled").call("GET", "").await;
     assert_eq!((status, text.as_str()), (403, "deletion is not available for this tenant\n"));
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_query_whose_meaning_can_change_is_refused() {
+    let server = server("filter-and-delete");
+    for (query, status, why) in [
+        ("{app=`old`} | parse | has(`ann`) or not has(`bo`)", 204, ""),
+        ("{app=`new`} | parse | user=`ann`", 204, ""),
+        ("{env=`a`, app!~`old.*`} | parse | user=`ann`", 204, ""),
+        ("{app=`old`} | parse | has(`ann`) or user=`ann`", 400, "line_formats"),
+        ("{env=`a`} | parse | user=`ann`", 400, "line_formats"),
+        ("{app=`new`} | join ({app=`b`}) on (user)", 400, "cannot use join"),
+    ] {
+        let encoded: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
+        let (found, body, _) = server.call("POST", &format!("query={encoded}&start=1767139200&end=1767142800")).await;
+        assert!(found == status && body.contains(why), "{query}: {found} {body}");
+    }
 }

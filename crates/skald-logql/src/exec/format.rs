@@ -1,8 +1,8 @@
 //! `line_format` and `label_format`.
 
-use super::Bounds;
 use super::batch::text;
 use super::row::{ERROR, ERROR_DETAILS, RowLabels};
+use super::{Batch, Bounds, StoredMetadata};
 use crate::ast::LabelFormat;
 use crate::template::{Dialect, LabelMap, Subject, Template};
 use std::collections::HashSet;
@@ -10,13 +10,27 @@ use std::collections::HashSet;
 /// The error set when a template fails to render.
 const TEMPLATE_ERROR: &str = "TemplateFormatErr";
 
-/// The parts of an entry that templates see in addition to its labels.
+/// The parts of an entry that stages see in addition to its labels.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Origin<'a> {
     pub(crate) line: &'a [u8],
     /// Nanoseconds since 1970.
     pub(crate) timestamp: i64,
+    pub(crate) metadata: StoredMetadata<'a>,
     pub(crate) bounds: &'a dyn Bounds,
+}
+
+impl<'a> Origin<'a> {
+    #[inline]
+    pub(crate) fn of(batch: &Batch<'a>, row: usize) -> Self {
+        let metadata = StoredMetadata { columns: batch.columns, row: batch.column_offset + row };
+        Origin { line: batch.line(row), timestamp: batch.timestamps[row], metadata, bounds: batch.bounds }
+    }
+
+    /// For stages that read only labels.
+    pub(crate) fn empty(timestamp: i64, bounds: &'a dyn Bounds) -> Self {
+        Origin { line: &[], timestamp, metadata: StoredMetadata::default(), bounds }
+    }
 }
 
 #[derive(Debug, Clone)]

@@ -7,9 +7,9 @@ use super::format::Origin;
 use super::parsers::extract::{Extractor, PutBuffers, extract_keys, extract_paths};
 use super::parsers::json::{self, JsonBuffers};
 use super::parsers::logfmt::{self, LogfmtBuffers};
-use super::parsers::{unpack, url};
+use super::parsers::{formats, unpack, url};
 use super::profile::{Profile, ProfileClock};
-use super::row::{ERROR, EXTRACTED, RowLabels, names_error};
+use super::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels, names_error};
 use super::vectors::flag;
 use super::{Direction, Goal, ImpliedFilter, Step, StreamTest, VectorPlan, Vectors};
 use crate::template::Template;
@@ -333,18 +333,21 @@ impl Pipeline {
         assert!(batch.lines.is_some() || self.parts.needs.lines == LineNeed::None, "lines are there where they are needed");
         let len = batch.len();
         let (mut selection, done) = self.select_by_column(batch, selection, profile);
-        let implied = self.parts.implied.iter().map(|implied| implied.for_batch(batch));
-        for (at, filter) in self.parts.line_filters.iter().map(Some).chain(implied).enumerate() {
+        let PipelineParts { line_filters, implied, .. } = &*self.parts;
+        for at in 0..line_filters.len() + implied.len() {
             if selection.is_empty(len) {
                 break;
             }
-            let Some(filter) = filter else { continue };
             if batch.bounds.check(0).is_err() {
                 return (Selection::Rows(Vec::new()), done);
             }
             let before = profile.as_ref().map(|profile| (profile.now(), selection.len(len)));
             let Some(lines) = &batch.lines else { break };
-            selection = filter.filter(lines, &selection);
+            selection = match line_filters.get(at) {
+                Some(filter) => filter.filter(lines, &selection),
+                None if let Some(passed) = implied[at - line_filters.len()].filter(batch, lines, &selection) => passed,
+                None => continue,
+            };
             if let (Some(profile), Some((since, rows))) = (&mut *profile, before) {
                 profile.add(self.parts.by_column + at, rows, selection.len(len), since);
             }
@@ -412,7 +415,7 @@ impl Pipeline {
         let line = if *line_changed { changed.as_slice() } else { entry.line };
         match step {
             Step::Filter(condition) => {
-                if !condition.eval(row, &[line, entry.line][..1 + usize::from(*line_changed)]) {
+                if !condition.eval(row, &[line, entry.line][..1 + usize::from(*line_changed)], entry.metadata) {
                     return false;
                 }
             }
@@ -448,6 +451,19 @@ impl Pipeline {
                 parser.extract(line, &mut out);
                 if out.dropped {
                     return false;
+                }
+            }
+            Step::Parse(own) => {
+                let was_sound = row.error().is_none();
+                let mut out = Extractor::new(row, hints, &mut parsers.put);
+                formats::extract(line, Some(own), &mut parsers.json, &mut parsers.logfmt, &mut out);
+                if out.dropped {
+                    return false;
+                }
+                // Not even a line with more fields than there is room for gets an error.
+                if was_sound && row.is_full() {
+                    row.remove(ERROR);
+                    row.remove(ERROR_DETAILS);
                 }
             }
             Step::Unpack => {
@@ -511,7 +527,7 @@ impl Pipeline {
             scratch.row.begin_next();
             scratch.row.add_row_metadata(batch, &columns, row);
             let line = batch.line(row);
-            if !self.run_steps(first, Origin { line, timestamp: batch.timestamps[row], bounds: batch.bounds }, scratch) {
+            if !self.run_steps(first, Origin::of(batch, row), scratch) {
                 return ControlFlow::Continue(());
             }
             stats.matched += 1;

@@ -95,6 +95,10 @@ impl RowLabels {
         self.begin_next();
     }
 
+    pub(crate) fn stream(&self) -> &Labels {
+        &self.stream
+    }
+
     /// Begins the next entry of the same stream.
     pub(crate) fn begin_next(&mut self) {
         self.masked.clear();

@@ -1,8 +1,8 @@
 //! A compiled stage, and what a plan needs to know about it.
 
 use super::{
-    Condition, EXTRACTED, Joiner, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, PathPart, PatternParser,
-    RegexpParser, names_error,
+    Condition, EXTRACTED, Joiner, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, OwnFormats, PathPart,
+    PatternParser, RegexpParser, names_error,
 };
 use crate::template::Template;
 
@@ -21,6 +21,7 @@ pub(crate) enum Step {
     },
     Regexp(RegexpParser),
     Pattern(PatternParser),
+    Parse(OwnFormats),
     Unpack,
     Decolorize,
     LineFormat(Box<LineFormatter>),
@@ -40,13 +41,25 @@ impl Step {
     pub(crate) fn is_parser(&self) -> bool {
         matches!(
             self,
-            Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Regexp(_) | Step::Pattern(_) | Step::Unpack
+            Step::Json
+                | Step::JsonPaths(_)
+                | Step::Logfmt(_)
+                | Step::LogfmtKeys { .. }
+                | Step::Regexp(_)
+                | Step::Pattern(_)
+                | Step::Parse(_)
+                | Step::Unpack
         )
     }
 
     /// Whether it may drop an entry by its labels.
     pub(crate) fn tests_labels(&self) -> bool {
         matches!(self, Step::Filter(_) | Step::Join(_))
+    }
+
+    /// Whether it has `has`, which reads the line and all metadata.
+    pub(crate) fn searches(&self) -> bool {
+        matches!(self, Step::Filter(condition) if condition.has_part(&|part| matches!(part, Condition::Has { .. })))
     }
 
     /// For `url`, `unnest` and `join`, the labels from which it derives others.

@@ -12,7 +12,7 @@ pub(super) fn matcher_regex(pattern: &str) -> Result<(), ParseError> {
 }
 
 /// Rejects a `regexp` stage with no named capture or a duplicate name.
-pub(super) fn regexp_stage(pattern: &str) -> Result<(), ParseError> {
+pub(crate) fn regexp_stage(pattern: &str) -> Result<(), ParseError> {
     let invalid = |cause: String| ParseError::new(format!("invalid regexp parser: {cause}"));
     regex::parse(pattern, Flags::SEARCH).map_err(|err| invalid(err.to_string()))?;
     let names = regex::capture_names(pattern);

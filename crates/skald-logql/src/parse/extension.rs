@@ -21,10 +21,20 @@ impl Parser<'_> {
             ("join", Some(TokenKind::Identifier | TokenKind::String(_) | TokenKind::Word("(" | "{" | "on"))) => {
                 Stage::Join(Box::new(self.join()?))
             }
+            ("parse", Some(TokenKind::Word("=" | "==" | "!=" | "=~" | "!~" | "<" | "<=" | ">" | ">="))) => return Ok(None),
+            ("parse", _) => self.parse_stage()?,
             ("url", Some(TokenKind::Identifier)) => Stage::Url(self.word_and_label()?),
             ("unnest", Some(TokenKind::Identifier)) => self.unnest(earlier, in_range)?,
             _ => return Ok(None),
         }))
+    }
+
+    fn parse_stage(&mut self) -> Result<Stage, ParseError> {
+        self.take()?;
+        if matches!(self.peek()?, TokenKind::Identifier | TokenKind::String(_) | TokenKind::Word("(" | "json" | "logfmt")) {
+            return self.refuse("parse takes no arguments; put a | before a filter, or use json, logfmt or pattern to name the format");
+        }
+        Ok(Stage::Parse)
     }
 
     fn unnest(&mut self, earlier: &[Stage], in_range: bool) -> Result<Stage, ParseError> {

@@ -5,7 +5,11 @@ use super::parser::Parser;
 use super::token::{Token, TokenKind};
 use super::{FILTER_DEPTH_MAX, ParseError};
 use crate::ast::{CompareOp, LabelFilter, Matcher};
+use crate::exec::Search;
 use crate::units::{LongNumber, parse_float};
+
+/// In one query. Each compiles a regular expression.
+const SEARCHES_MAX: usize = 256;
 
 /// A condition and how deep it nests.
 struct Filter {
@@ -71,7 +75,29 @@ impl Parser<'_> {
             self.demand(")", &[")"])?;
             return Ok(LabelFilter::Any(Box::new(self.predicate(array)?)));
         }
+        let negated = name.eq_ignore_ascii_case("not") && self.accept_name("has")?;
+        if negated || name.eq_ignore_ascii_case("has") && matches!(self.peek()?, TokenKind::Word("(") | TokenKind::String(_)) {
+            return Ok(LabelFilter::Has { text: self.searched_text()?, negated });
+        }
         self.predicate(name)
+    }
+
+    /// The argument of `has`.
+    fn searched_text(&mut self) -> Result<String, ParseError> {
+        const USAGE: &str = r#"has takes one text in quotes and brackets; write has("a"), or has("a") or has("b")"#;
+        self.searches += 1;
+        if self.searches > SEARCHES_MAX {
+            return self.refuse(format!("a query can use has at most {SEARCHES_MAX} times; for more values, join a table"));
+        }
+        let (true, TokenKind::String(text)) = (self.accept("(")?, self.peek()?.clone()) else { return self.refuse(USAGE) };
+        if matches!(text.as_str(), "" | "*" | "**") {
+            return self.refuse(r#"has needs something to search for; write has("word") or has("wor*")"#);
+        }
+        if text.len() > Search::TEXT_BYTES_MAX {
+            return self.refuse(format!("the text of has can have at most {} bytes; search for a part of it", Search::TEXT_BYTES_MAX));
+        }
+        self.take()?;
+        if self.accept(")")? { Ok(text) } else { self.refuse(USAGE) }
     }
 
     /// Parses the rest of a condition after the label name.

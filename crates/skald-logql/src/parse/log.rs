@@ -100,7 +100,9 @@ impl Parser<'_> {
             operands.push(self.line_operand(op)?);
         }
         if matches!(op, LineOp::NotContains | LineOp::NotRegex | LineOp::NotPattern) {
-            stages.extend(operands.into_iter().map(|operand| Stage::LineFilter(LineFilter { op, operands: vec![operand] })));
+            // Printed directly after `parse`, it would be read as a filter on a label of that name.
+            let place = stages.iter().rposition(|stage| *stage != Stage::Parse).map_or(0, |last| last + 1);
+            stages.splice(place..place, operands.into_iter().map(|operand| Stage::LineFilter(LineFilter { op, operands: vec![operand] })));
         } else {
             stages.push(Stage::LineFilter(LineFilter { op, operands }));
         }

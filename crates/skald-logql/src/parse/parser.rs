@@ -25,6 +25,8 @@ pub(super) struct Parser<'a> {
     pub skipped: Option<Vec<(usize, usize)>>,
     /// The joins so far.
     pub joins: usize,
+    /// The conditions `has` so far.
+    pub searches: usize,
     /// How many subqueries lie around the next token.
     pub subquery_depth: usize,
 }
@@ -41,6 +43,7 @@ impl<'a> Parser<'a> {
             arrangement: Vec::new(),
             skipped: None,
             joins: 0,
+            searches: 0,
             subquery_depth: 0,
         }
     }

@@ -4,7 +4,7 @@ use crate::pattern::{PatternElement, parts};
 use std::collections::HashSet;
 
 /// Rejects an expression with no named capture, adjacent captures or a duplicate name.
-pub(super) fn check(text: &str) -> Result<(), String> {
+pub(crate) fn check(text: &str) -> Result<(), String> {
     if text.is_empty() {
         return Err("parse error at line 1, col 1: syntax error: unexpected $end, expecting IDENTIFIER or LITERAL".to_owned());
     }

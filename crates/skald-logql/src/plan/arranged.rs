@@ -117,7 +117,7 @@ fn check_field(stage: &Arranging, field: &str, stages: &[Stage]) -> Result<(), P
     for other in stages.iter().rev() {
         let removes = match other {
             Stage::Json(_) | Stage::Logfmt { .. } | Stage::Regexp(_) | Stage::Pattern(_) | Stage::Unpack => break,
-            Stage::Url(_) | Stage::Unnest(_) | Stage::Join(_) => break,
+            Stage::Parse | Stage::Url(_) | Stage::Unnest(_) | Stage::Join(_) => break,
             Stage::LabelFormat(formats) if formats.iter().any(is_set) => break,
             Stage::LabelFormat(formats) => formats.iter().any(|format| matches!(format, LabelFormat::Rename { src, .. } if src == field)),
             Stage::Drop(items) => items.iter().any(is_named),

@@ -1,4 +1,4 @@
-use super::Rewrites;
+use super::Params;
 use crate::ast::{Matcher, Stage, Unwrap};
 use crate::exec::{LeafValue, Pipeline, SeriesKey, Windows};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) struct FragmentOf<'a> {
 impl FragmentOf<'_> {
     /// The leaf's [`fragment`](crate::exec::RangeLeaf::fragment). Includes the pipeline's hints, and uses `Debug` output because the
     /// canonical form rounds some numbers.
-    pub(super) fn text(&self, pipeline: &Pipeline, rewrites: Rewrites) -> Option<Arc<str>> {
+    pub(super) fn text(&self, pipeline: &Pipeline, params: &Params) -> Option<Arc<str>> {
         if pipeline.sees_clock() || self.stages.iter().any(|stage| matches!(stage, Stage::Join(_))) {
             return None;
         }
@@ -24,6 +24,7 @@ impl FragmentOf<'_> {
         let (kept, grid, required) = (value.kept(), windows.grid(), &pipeline.hints().required);
         let preserves_errors = pipeline.preserves_errors();
         let of_text = format!("{kept} by {key:?} of {matchers:?} {stages:?} {unwrap:?}");
-        Some(format!("{of_text}, {required:?} {preserves_errors}, {grid}, {rewrites:?}").into())
+        let (rewrites, formats) = (params.rewrites, stages.contains(&Stage::Parse).then_some(&params.line_formats));
+        Some(format!("{of_text}, {required:?} {preserves_errors}, {grid}, {rewrites:?}, {formats:?}").into())
     }
 }

@@ -33,7 +33,7 @@ fn can_filter_early(steps: &[Step]) -> bool {
         Step::Filter(Condition::One { name, test }) => is_plain_name(name) && !matches!(test, Test::Ip { .. }),
         _ => false,
     };
-    matches!(steps, [Step::Json | Step::Logfmt(_), filters @ ..] if filters.iter().all(sees_only_its_label))
+    matches!(steps, [Step::Json | Step::Logfmt(_) | Step::Parse(_), filters @ ..] if filters.iter().all(sees_only_its_label))
 }
 
 fn required(stages: &[Stage], steps: &[Step], unwrap: Option<&Unwrap>, groups: &[String]) -> Vec<String> {
@@ -79,6 +79,7 @@ fn each_name(filter: &LabelFilter, visit: &mut impl FnMut(&str)) {
             each_name(b, visit);
         }
         LabelFilter::Any(comparison) => each_name(comparison, visit),
+        LabelFilter::Has { .. } => {}
         LabelFilter::Text(matcher) => visit(&matcher.name),
         LabelFilter::Number { name, .. }
         | LabelFilter::Duration { name, .. }
@@ -92,7 +93,7 @@ fn early_filters(stages: &[Stage]) -> Result<Vec<(String, Test)>, PlanError> {
     let (mut early, mut known) = (Vec::new(), HashSet::new());
     for stage in stages.iter().take_while(|stage| !matches!(stage, Stage::Url(_) | Stage::Unnest(_) | Stage::Join(_))) {
         let Stage::LabelFilter(filter) = stage else { continue };
-        let mut is_early = !matches!(filter, LabelFilter::And(..) | LabelFilter::Or(..));
+        let mut is_early = !matches!(filter, LabelFilter::And(..) | LabelFilter::Or(..) | LabelFilter::Has { .. });
         each_name(filter, &mut |name| is_early &= !known.contains(name));
         if is_early && let Condition::One { name, test } = super::stages::condition(filter)? {
             known.insert(name.clone());

@@ -299,7 +299,7 @@ impl Builder {
         let counts_runs = rewrite::counts_runs(on(Rewrite::CountsFromDirectory), &pipeline, unwrap.as_ref());
         let parts =
             FragmentOf { matchers: &range.log.matchers, stages: log_stages, unwrap: range.unwrap.as_ref(), key: &key, value, windows };
-        let fragment = parts.text(&pipeline, self.params.rewrites);
+        let fragment = parts.text(&pipeline, &self.params);
         self.leaves.push(Arc::new(RangeLeaf {
             selector,
             pipeline,

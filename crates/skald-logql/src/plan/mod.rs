@@ -16,8 +16,8 @@ mod stages;
 #[cfg(test)]
 mod tests;
 
-use crate::ast::Expr;
-use crate::exec::{Partners, ProfileClock};
+use crate::ast::{Expr, Stage};
+use crate::exec::{LineFormat, OwnFormats, Partners, ProfileClock};
 use serde::{Deserialize, Serialize};
 use skald_model::{TimeRange, Timestamp};
 use std::sync::Arc;
@@ -59,6 +59,8 @@ pub struct Params {
     pub rewrites: Rewrites,
     /// One for each of the query's [`joins`].
     pub partners: Vec<Arc<Partners>>,
+    /// What `parse` tries before the formats that it knows.
+    pub line_formats: Vec<LineFormat>,
 }
 
 impl Params {
@@ -76,6 +78,7 @@ impl Params {
             profile: None,
             rewrites: Rewrites::ALL,
             partners: Vec::new(),
+            line_formats: Vec::new(),
         }
     }
 }
@@ -98,6 +101,14 @@ pub fn plan(expr: &Expr, params: &Params) -> Result<Plan, PlanError> {
         Expr::Arranged(arranged) => Plan::Arranged(ArrangedPlan::new(arranged, params)?),
         Expr::Metric(metric) => Plan::Metric(MetricPlan::new(metric, params)?),
     })
+}
+
+/// Compiles [`Params::line_formats`].
+///
+/// # Errors
+/// If one is wrong.
+pub fn own_formats(formats: &[LineFormat]) -> Result<OwnFormats, PlanError> {
+    OwnFormats::compile(formats).map_err(|cause| PlanError::Stage { stage: Stage::Parse.to_string(), cause })
 }
 
 impl Params {

@@ -3,7 +3,7 @@
 use crate::ast::{Expr, LabelFilter, LineOp, LogExpr, MatchOp, MetricExpr, NamedOrMatcher, Stage};
 use crate::regex::{Flags, is_kept};
 
-/// Whether planning `expr` compiles no regular expression and no template.
+/// Whether planning `expr` compiles no regular expression and no template, unless for a tenant's line formats.
 pub fn is_quick(expr: &Expr) -> bool {
     match expr {
         Expr::Log(expr) => log(expr),
@@ -32,6 +32,7 @@ fn stage(stage: &Stage) -> bool {
         | Stage::Logfmt { .. }
         | Stage::Pattern(_)
         | Stage::Unpack
+        | Stage::Parse
         | Stage::Decolorize
         | Stage::Url(_)
         | Stage::Unnest(_) => true,
@@ -46,6 +47,7 @@ fn label_filter(filter: &LabelFilter) -> bool {
     match filter {
         LabelFilter::And(one, two) | LabelFilter::Or(one, two) => label_filter(one) && label_filter(two),
         LabelFilter::Any(comparison) => label_filter(comparison),
+        LabelFilter::Has { .. } => false,
         LabelFilter::Text(matcher) => is_plain(matcher.op),
         LabelFilter::Number { .. } | LabelFilter::Duration { .. } | LabelFilter::Bytes { .. } | LabelFilter::Ip { .. } => true,
     }

@@ -1,11 +1,11 @@
 //! Orders and compiles pipeline stages.
 
 use super::hints::{UsedLabels, hints};
-use super::{Params, PlanError, rewrite};
+use super::{Params, PlanError, own_formats, rewrite};
 use crate::ast::{Extraction, LabelFilter, LineFilter, NamedOrMatcher, Stage, Unwrap};
 use crate::exec::{
-    Condition, ConditionError, Joiner, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, Partners, PatternParser,
-    Pipeline, RegexpParser, RequiredColumns, Step, Unwrapper, parse_key, parse_path,
+    Condition, ConditionError, Joiner, LabelFormatter, LabelItem, LineFormatter, LineMatcher, LogfmtOptions, OwnFormats, Partners,
+    PatternParser, Pipeline, RegexpParser, RequiredColumns, Step, Unwrapper, parse_key, parse_path,
 };
 use crate::regex;
 use skald_model::Timestamp;
@@ -22,6 +22,7 @@ pub(super) fn compile(
 ) -> Result<Pipeline, PlanError> {
     let (mut line_filters, mut steps, mut texts, mut template_cost) = (Vec::new(), Vec::new(), Vec::new(), 0);
     let mut partners = params.partners.iter();
+    let formats = if stages.contains(&Stage::Parse) { own_formats(&params.line_formats)? } else { OwnFormats::default() };
     for run in in_order(stages) {
         match run {
             Run::Lines(filters) if steps.iter().any(Step::changes_line) => {
@@ -30,7 +31,7 @@ pub(super) fn compile(
             }
             Run::Lines(filters) => line_filters.extend(compile_line_filters(&filters)?),
             Run::Stage(stage) => {
-                let step = step(stage, params.now, &mut partners)?;
+                let step = step(stage, params.now, &formats, &mut partners)?;
                 template_cost += step.as_ref().map_or(0, Step::template_cost);
                 patterns_fit(template_cost)?;
                 steps.extend(step);
@@ -123,7 +124,7 @@ fn compile_each<T>(
 }
 
 /// A join takes the next of `partners`.
-fn step(stage: &Stage, now: Timestamp, partners: &mut Iter<'_, Arc<Partners>>) -> Result<Option<Step>, PlanError> {
+fn step(stage: &Stage, now: Timestamp, formats: &OwnFormats, partners: &mut Iter<'_, Arc<Partners>>) -> Result<Option<Step>, PlanError> {
     let failed = |cause| PlanError::Stage { stage: stage.to_string(), cause };
     Ok(Some(match stage {
         Stage::LineFilter(_) => return Ok(None),
@@ -138,6 +139,7 @@ fn step(stage: &Stage, now: Timestamp, partners: &mut Iter<'_, Arc<Partners>>) -
         Stage::Keep(items) => Step::Keep(named(items)?),
         Stage::Regexp(pattern) => Step::Regexp(RegexpParser::compile(pattern).map_err(|error| PlanError::Regex(error.to_string()))?),
         Stage::Pattern(pattern) => Step::Pattern(PatternParser::new(pattern)),
+        Stage::Parse => Step::Parse(formats.clone()),
         Stage::Url(label) => Step::Url(label.clone()),
         Stage::Unnest(array) => Step::Unnest(array.clone()),
         Stage::Join(join) => {

@@ -96,6 +96,7 @@ fn params() -> Params {
         profile: None,
         rewrites: Rewrites::ALL,
         partners: Vec::new(),
+        line_formats: Vec::new(),
     }
 }
 

@@ -1,3 +1,4 @@
+mod any_format;
 mod paths;
 
 use crate::testing::{World, tenant};
@@ -20,6 +21,7 @@ const PARSERS: &[&str] = &[
     "| json a=\"a.b\", n=\"b.n\", b=\"b\"", "| json a=\"a[1].a\", n=`[\"a.b\"]`", "| logfmt --strict n=\"a_b\"", "| json b=\"n\" | json", "| unpack", "| pattern \"<a> <n> <_>\"", "",
     "| pattern `<_>=<n> <b>`", "| pattern `took <n> <_> <a>`", "| pattern `<_>\":<a>,<_>0<n>`",
     "| json | logfmt | drop __error__, __error_details__", "| json | logfmt | drop __error__", "| logfmt | json n", "|= `0` | json", "!~ `ok.+` | logfmt",
+    "| parse", "| parse", "| parse", "| parse", "| parse | json n", "| logfmt | parse", "| parse | url b", "| json | url a_b", "| parse | url a_b | url a_b_path",
     "|= \"0\"", "!= \"ok\"", "|~ \"(?i)ERROR|get\"",
 ];
 #[rustfmt::skip]
@@ -28,6 +30,8 @@ const STAGES: &[&str] = &[
     "| NAME=\"error\"", "| NAME=\"200\"", "| NAME=~\"ok|404|600\"", "| NAME=\"\"", "| NAME!=\"200\"", "| NAME=~\".*0\"", "| __error__=\"\"", "| __error__!=\"\"", "| drop __error__, __error_details__", "| drop NAME", "| keep NAME, NAME",
     "| label_format b=NAME", "| label_format a=`{{.NAME}}{{__timestamp__ | unixEpoch}}`", "| label_format a=`{{__line__ | len}}`", "| line_format `{{.NAME}}`", "|= \"error\"", "!= \"error\"",
     "| NAME = ip(`10.0.0.0/24`)", "| (NAME > 1 and NAME < 500) or NAME=``", "| NAME >= 999999999999999", "| label_format a=`{{div 9 .NAME}}`", "| drop NAME=`200`", "| n=`200` or (n!=`404` and n=~`.*4.*`)",
+    "| has(`error`)", "| not has(`ok`)", "| has(`600`)", "| has(`10.0.0.*`) or NAME >= 500", "| (NAME > 1 and not has(`500`)) or has(`not found`)", "| has(`x=1&page`)",
+    "| any(NAME) = `200`", "| any(NAME) > 400 or has(`get`)", "| any(a_groups) = `x`", "| url NAME",
     "!~ \"GET|404\"", "|~ \"(?i)OK|err.r\"", "|= `:500`", "|= `10.0.1.2`", "!> `<_>ms<_>`",
 ];
 #[rustfmt::skip]
@@ -37,8 +41,23 @@ const QUERIES: &[&str] = &[
     "sum without (msg) (count_over_time(LOG | drop __error__ [3s]))", "max_over_time(LOG | unwrap NAME | __error__=\"\" [1m]) by (NAME)", "min_over_time(LOG | unwrap NAME [1m]) by (app)",
     "quantile_over_time(0.5, LOG | unwrap duration(NAME) | __error__=\"\" [2m]) by (NAME)", "sum by (NAME) (sum_over_time(LOG | unwrap NAME | NAME > 200 [45s]))", "topk(3, sum by (NAME) (count_over_time(LOG | drop __error__ [1m])))",
 ];
-const NAMES: &[&str] =
-    &["a", "b", "n", "n", "n", "a_b", "n_n", "a_extracted", "n_extracted", "app", "app_extracted", "trace", "trace_extracted"];
+const NAMES: &[&str] = &[
+    "a",
+    "b",
+    "n",
+    "n",
+    "n",
+    "a_b",
+    "n_n",
+    "a_extracted",
+    "n_extracted",
+    "app",
+    "app_extracted",
+    "trace",
+    "trace_extracted",
+    "b_path",
+    "a_b_query_page",
+];
 
 fn query(random: &SeededRandom) -> String {
     let pick = |all: &[&'static str]| all[random.below(all.len() as u64) as usize];
@@ -92,7 +111,7 @@ fn rows(lines: &[impl AsRef<[u8]>], metadata: Option<&str>) -> Rows {
 
 /// Stores the streams in an object, or in memory if there are no options.
 fn world(streams: &[(Labels, Rows)], options: Option<WriterOptions>) -> World {
-    let mut world = World::new(Config::default(), Limits { max_query_series: 100_000, ..Limits::default() });
+    let mut world = World::new(Config::default(), Limits { max_query_series: Some(100_000), ..Limits::default() });
     match options {
         Some(options) => world.store_with(&tenant("fake"), streams, options),
         None => streams.iter().for_each(|(labels, rows)| world.remember(&tenant("fake"), labels, rows.clone())),

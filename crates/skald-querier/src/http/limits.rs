@@ -60,6 +60,7 @@ fn published(querier: &Querier, request: &Request) -> Result<Map<String, Value>,
 
 fn shown(limits: &Limits) -> Map<String, Value> {
     let mut all = serde_json::to_value(limits).expect("limits are a map with text keys");
+    all["max_query_series"] = limits.series_max().into();
     // Limits that Skald does not have are feature flags; report them as off.
     let mut value = |name: &str| all.get_mut(name).map_or(json!(false), Value::take);
     PUBLISHED.iter().map(|name| ((*name).to_owned(), value(name))).collect()

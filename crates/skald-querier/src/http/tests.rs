@@ -7,6 +7,7 @@ mod line_tails;
 mod policies;
 mod query_log;
 mod tails;
+mod tenant_settings;
 
 use crate::testing::{World, tenant};
 use axum::body::Body;
@@ -115,7 +116,7 @@ async fn wrong_parameters_of_volumes_are_named() {
 
 #[tokio::test]
 async fn limits_are_shown_to_a_tenant_that_names_itself() {
-    let world = World::new(Config { auth_enabled: false, ..Config::default() }, Limits { max_query_series: 9, ..Limits::default() });
+    let world = World::new(Config { auth_enabled: false, ..Config::default() }, Limits { max_query_series: Some(9), ..Limits::default() });
     let answer = |path: &'static str, tenant: Option<&'static str>| {
         let request = tenant.into_iter().fold(Request::get(path), |request, tenant| request.header("x-scope-orgid", tenant));
         let request = request.body(Body::empty()).expect("it is a request");
@@ -136,7 +137,7 @@ async fn limits_are_shown_to_a_tenant_that_names_itself() {
     assert_eq!((status, &found["limits"]["max_query_series"], &found["pattern_ingester_enabled"]), (200, &9.into(), &true.into()));
     assert_eq!(found["version"], skald_runtime::LOKI_VERSION);
     let (status, text) = answer("/config/tenant/v1/limits", Some("t")).await;
-    assert!(status == 200 && text.contains("max_query_series: 9\n") && text.contains("max_query_length: 30d1h\n"), "{text}");
+    assert!(status == 200 && text.contains("max_query_series: 9\n") && text.contains("max_query_length: 400d\n"), "{text}");
 }
 
 #[tokio::test]

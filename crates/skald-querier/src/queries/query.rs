@@ -49,7 +49,7 @@ impl Querier {
             let mut answer = self.again_if_moved(|| self.answer(caller, &text, &joined.params), |answer| &answer.stats).await?;
             answer.stats.add(&joined.stats);
             drop(joined);
-            answer.cut_series(caller.limits().max_query_series);
+            answer.cut_series(caller.series_max(request.step.is_none()));
             answer.stats.queue_time = queue_time;
             answer.stats.exec_time = self.monotonic() - started;
             answer.record_for(caller);
@@ -106,7 +106,10 @@ impl Querier {
     }
 
     pub(super) async fn plan(&self, caller: &Caller, text: &str, params: &PlanParams) -> Result<Plan, QueryError> {
-        let quick = (text.len() <= QUICK_TEXT_MAX).then(|| skald_logql::parse(text)).transpose()?.filter(is_quick);
+        let quick = (text.len() <= QUICK_TEXT_MAX && params.line_formats.is_empty())
+            .then(|| skald_logql::parse(text))
+            .transpose()?
+            .filter(is_quick);
         let steps = if quick.is_some() { text.len() } else { usize::MAX };
         let (work, text, params) = (caller.work().clone(), text.to_owned(), params.clone());
         let make = move || {
@@ -133,11 +136,12 @@ fn plan_params(expr: &Expr, request: &QueryRequest, caller: &Caller, now: Timest
         limit: usize::try_from(request.limit).unwrap_or(usize::MAX),
         direction: if request.forward { Direction::Forward } else { Direction::Backward },
         interval: request.interval,
-        max_series: checks::series_max(caller),
+        max_series: checks::series_max(caller, request.step.is_none()),
         now,
         profile: caller.work().profiler().map(|profiler| profiler.stage_clock()),
         rewrites: Rewrites::ALL,
         partners: Vec::new(),
+        line_formats: caller.limits().line_formats.clone(),
     }
 }
 

@@ -11,6 +11,8 @@ use skald_model::TenantId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The label that identifies a stream's tenant in multi-tenant queries.
+pub(crate) const TENANT_LABEL: &str = "__tenant_id__";
 /// Header with a query's tags, as comma-separated `name=value` pairs.
 const QUERY_TAGS: &str = "x-query-tags";
 /// Approximate memory use of a queued request, excluding its parameters.
@@ -27,6 +29,7 @@ pub struct Caller {
     /// Of the tenants whose streams the caller may not all read.
     policies: BTreeMap<TenantId, StreamPolicy>,
     limits: Arc<Limits>,
+    instant_series_max: usize,
     tags: QueryTags,
     takes_cached: bool,
     is_rule: bool,
@@ -38,8 +41,14 @@ pub struct Caller {
 impl Caller {
     /// `tenants` must be non-empty, sorted and unique.
     pub(crate) fn new(tenants: Arc<[TenantId]>, limits: &dyn TenantLimits, tags: QueryTags, work: Work) -> Self {
-        let of_each = tenants.iter().map(|tenant| limits.limits(tenant));
-        let limits = of_each.reduce(|one, other| Arc::new(one.strictest(&other))).unwrap_or_default();
+        let of_each: Vec<_> = tenants.iter().map(|tenant| limits.limits(tenant)).collect();
+        let mut limits = of_each.iter().cloned().reduce(|one, other| Arc::new(one.strictest(&other))).unwrap_or_default();
+        if tenants.len() > 1 {
+            let formats =
+                tenants.iter().zip(&of_each).flat_map(|(tenant, own)| own.line_formats.iter().map(move |format| (tenant, format)));
+            Arc::make_mut(&mut limits).line_formats =
+                formats.map(|(tenant, format)| format.narrowed(TENANT_LABEL, tenant.as_str())).collect();
+        }
         let key = tenants.iter().map(TenantId::as_str).collect::<Vec<_>>().join("|");
         work.record().of_caller(&key, tags.as_str(), work.budget());
         Caller {
@@ -47,6 +56,7 @@ impl Caller {
             key: key.into(),
             policies: BTreeMap::new(),
             limits,
+            instant_series_max: Limits::instant_series_max(&of_each),
             tags,
             takes_cached: true,
             is_rule: false,
@@ -159,6 +169,11 @@ impl Caller {
         &self.limits
     }
 
+    /// The most series that an answer may have.
+    pub(crate) fn series_max(&self, is_instant: bool) -> usize {
+        if is_instant && !self.is_rule && !self.tags.is_drilldown() { self.instant_series_max } else { self.limits.series_max() }
+    }
+
     pub fn tags(&self) -> &QueryTags {
         &self.tags
     }
@@ -232,12 +247,12 @@ mod tests {
         struct ByName;
         impl TenantLimits for ByName {
             fn limits(&self, tenant: &TenantId) -> Arc<Limits> {
-                let max_query_series = if tenant.as_str() == "a" { 0 } else { 7 };
+                let max_query_series = Some(if tenant.as_str() == "a" { 0 } else { 7 });
                 Arc::new(Limits { max_query_series, ..Limits::default() })
             }
         }
         let tenants = ["a", "b"].map(|id| TenantId::parse(id).expect("valid"));
         let caller = Caller::new(tenants.into(), &ByName, QueryTags::default(), crate::request::work::tests::work(1));
-        assert_eq!((caller.key(), caller.limits().max_query_series), ("a|b", 7));
+        assert_eq!((caller.key(), caller.limits().series_max()), ("a|b", 7));
     }
 }

@@ -45,8 +45,8 @@ pub(crate) fn is_hidden(selector: &Selector, caller: &Caller) -> bool {
 }
 
 /// Maximum number of series to evaluate. Logs Drilldown gets a truncated result instead of an error.
-pub(crate) fn series_max(caller: &Caller) -> usize {
-    let max = caller.limits().max_query_series;
+pub(crate) fn series_max(caller: &Caller, is_instant: bool) -> usize {
+    let max = caller.series_max(is_instant);
     if caller.tags().is_drilldown() { max.max(PARTIAL_SERIES_MAX) } else { max }
 }
 

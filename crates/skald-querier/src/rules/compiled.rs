@@ -6,6 +6,7 @@ use crate::{Caller, Querier, QueryError};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use skald_logql::ast::Expr;
+use skald_logql::exec::LineFormat;
 use skald_logql::plan::{MetricPlan, PreparedPlan, Rewrites};
 use skald_model::{TenantId, Timestamp};
 use skald_rpc::TaggedQuery;
@@ -22,6 +23,7 @@ struct Key {
     text: String,
     series_max: usize,
     rewrites: Rewrites,
+    line_formats: Vec<LineFormat>,
 }
 
 struct Compiled {
@@ -52,7 +54,9 @@ impl Querier {
     pub(super) fn plan_at(&self, caller: &Caller, query: &TaggedQuery, at: Timestamp) -> Result<Option<MetricPlan>, QueryError> {
         let CompiledRules(kept) = self.compiled_rules();
         let tenant = caller.shared_tenants()[0].clone();
-        let key = Key { tenant, text: query.text.clone(), series_max: checks::series_max(caller), rewrites: self.rewrites() };
+        let line_formats = caller.limits().line_formats.clone();
+        let key =
+            Key { tenant, text: query.text.clone(), series_max: checks::series_max(caller, true), rewrites: self.rewrites(), line_formats };
         if let Some(compiled) = kept.get(&key) {
             self.admit_parsed(caller, &compiled.expr, &mut instant(query, at))?;
             return Ok(Some(compiled.plan.at(at)));

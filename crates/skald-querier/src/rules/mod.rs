@@ -143,7 +143,7 @@ impl Querier {
             let read = || self.metric(&caller, plan.clone(), std::mem::take(&mut *counted.lock()), None);
             let mut answer = self.in_turn(&caller, self.again_if_moved(read, |answer| &answer.stats)).await?;
             answer.stats.exec_time = self.monotonic() - started;
-            answer.cut_series(caller.limits().max_query_series);
+            answer.cut_series(caller.series_max(true));
             answer.record_for(&caller);
             Ok(answer)
         };

@@ -19,7 +19,7 @@ fn rows(seconds: Range<i64>) -> Rows {
 
 /// Two pods have stored entries until second 499. One goes on in memory, and repeats some.
 fn world() -> World {
-    let mut world = World::new(Config::default(), Limits { max_query_series: 20, ..Limits::default() });
+    let mut world = World::new(Config::default(), Limits { max_query_series: Some(20), ..Limits::default() });
     let pod = |name| labels(&[("app", "a"), ("pod", name)]);
     world.store(&tenant("t"), &[(pod("1"), rows(1..500)), (pod("2"), rows(1..500))], 2048);
     world.remember(&tenant("t"), &pod("1"), rows(490..700));

@@ -37,8 +37,11 @@ pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&st
     let each = |probes: &[Probe]| probes.iter().map(|probe| query_for(probe, block, is_label)).collect();
     let (anything, nothing) = (FilterQuery::And(Vec::new()), FilterQuery::Or(Vec::new()));
     match probe {
-        Probe::All(members) => FilterQuery::And(each(members)),
-        Probe::Any(members) => FilterQuery::Or(each(members)),
+        Probe::All(members) => connect(each(members), FilterQuery::And, nothing),
+        Probe::Any(members) => connect(each(members), FilterQuery::Or, anything),
+        Probe::PlainText if block.may_have_plain_text() => anything,
+        Probe::MetadataContains { literal } if has_pushed_metadata(block) => FilterQuery::MetadataContains { literal: literal.clone() },
+        Probe::PlainText | Probe::MetadataContains { .. } => nothing,
         Probe::Contains { literal, ignore_case } => FilterQuery::Contains { literal: literal.clone(), ignore_case: *ignore_case },
         Probe::FieldEquals { parser, value } => FilterQuery::FieldEquals { syntax: syntax_of(*parser), value: value.clone().into_bytes() },
         Probe::MetadataEquals { name, .. } | Probe::HasMetadata { name } => match (Meaning::of(name, block, is_label(name)), probe) {
@@ -51,6 +54,27 @@ pub(crate) fn query_for(probe: &Probe, block: &BlockEntry, is_label: &dyn Fn(&st
     }
 }
 
+/// Connects `members` by `and` or `or`, without those that make no difference, so that no page is fetched for them.
+fn connect(mut members: Vec<FilterQuery>, by: fn(Vec<FilterQuery>) -> FilterQuery, decisive: FilterQuery) -> FilterQuery {
+    if members.contains(&decisive) {
+        return decisive;
+    }
+    members.retain(|member| *member != by(Vec::new()));
+    if members.len() == 1 { members.remove(0) } else { by(members) }
+}
+
+/// Whether its query depends on more of a block than the meanings of names.
+fn minds_content(probe: &Probe) -> bool {
+    match probe {
+        Probe::All(members) | Probe::Any(members) => members.iter().any(minds_content),
+        _ => matches!(probe, Probe::PlainText | Probe::MetadataContains { .. }),
+    }
+}
+
+fn has_pushed_metadata(block: &BlockEntry) -> bool {
+    block.columns.iter().any(|column| !column.derived)
+}
+
 pub(crate) fn syntax_of(parser: FieldParser) -> Syntax {
     if parser == FieldParser::Json { Syntax::Json } else { Syntax::Logfmt }
 }
@@ -59,22 +83,24 @@ pub(crate) fn syntax_of(parser: FieldParser) -> Syntax {
 pub(crate) struct Questions(Vec<(FilterQuery, Vec<Range<u32>>)>);
 
 impl Questions {
-    /// `groups` are neighbouring blocks of one object with the same column names, for all of which the first stands. Each group comes with
+    /// `groups` are neighbouring blocks of one object that are alike, for all of which the first stands. Each group comes with
     /// a test for the labels of its selected streams.
     pub(crate) fn new<'a, F: Fn(&str) -> bool>(probe: &Probe, groups: impl Iterator<Item = (&'a [BlockEntry], F)>) -> Self {
         let names = probe.metadata_names();
-        let (mut numbers, mut questions) = (FxHashMap::<Vec<Meaning>, usize>::default(), Vec::new());
-        let (mut meanings, mut before, mut number) = (Vec::new(), None, 0);
+        let minds_content = minds_content(probe);
+        let (mut numbers, mut questions) = (FxHashMap::<_, usize>::default(), Vec::new());
+        let (mut meanings, mut before, mut number) = (Vec::new(), None::<(Vec<Meaning>, _)>, 0);
         for (blocks, is_label) in groups {
             let block = &blocks[0];
             meanings.clear();
             meanings.extend(names.iter().map(|name| Meaning::of(name, block, is_label(name))));
-            if before.as_ref() != Some(&meanings) {
-                number = *numbers.entry(meanings.clone()).or_insert_with(|| {
+            let content = minds_content.then(|| (block.may_have_plain_text(), has_pushed_metadata(block)));
+            if before.as_ref().is_none_or(|(names, of_block)| *names != meanings || *of_block != content) {
+                number = *numbers.entry((meanings.clone(), content)).or_insert_with(|| {
                     questions.push((query_for(probe, block, &is_label), Vec::new()));
                     questions.len() - 1
                 });
-                before = Some(meanings.clone());
+                before = Some((meanings.clone(), content));
             }
             questions[number].1.push(block.number..block.number + blocks.len() as u32);
         }

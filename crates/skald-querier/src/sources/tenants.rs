@@ -8,8 +8,8 @@ use skald_logql::exec::{Selector, StreamPolicy};
 use skald_model::{Labels, TenantId};
 use std::borrow::Cow;
 
-/// The label that identifies a stream's tenant in multi-tenant queries.
-pub(crate) const TENANT_LABEL: &str = "__tenant_id__";
+pub(crate) use crate::request::caller::TENANT_LABEL;
+
 /// A stream's own `__tenant_id__` label is renamed to this.
 const ORIGINAL: &str = "original___tenant_id__";
 

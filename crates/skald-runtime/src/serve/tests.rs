@@ -138,7 +138,7 @@ async fn limits_of_tenants_are_loaded_and_their_file_is_watched_by_a_metric() {
     write("overrides: {small: {max_query_series: 3}}").expect("room on the disk").expect("the name is free");
     let runtime = runtime(|config| config.runtime_config.file = Some(file.clone()));
     let limits = runtime.tenant_limits().expect("the file is right");
-    assert_eq!(limits.limits(&TenantId::parse("small").expect("it is a tenant")).max_query_series, 3);
+    assert_eq!(limits.limits(&TenantId::parse("small").expect("it is a tenant")).series_max(), 3);
     assert!(runtime.metrics().encode().contains("skald_runtime_config_last_reload_successful 1"));
     write("overrides: 5").expect("room on the disk").expect("it replaces");
     assert!(limits.reload().is_err());

@@ -78,7 +78,7 @@ fn push(node: &Node, round: i64) {
 
 /// Entries in three objects that overlap in time, and in memory.
 fn filled(mut world: World) -> World {
-    world.limits.max_query_series = 100_000;
+    world.limits.max_query_series = Some(100_000);
     let node = world.start().expect("it starts");
     for round in 0..4 {
         push(&node, round);

@@ -82,7 +82,7 @@ fn the_limits_page_says_what_holds_for_the_tenant() {
         ("discover_log_levels", json!(true)),
         ("max_entries_limit_per_query", json!(5000)),
         ("max_query_series", json!(2000)),
-        ("max_query_length", json!("30d1h")),
+        ("max_query_length", json!("400d")),
         ("retention_period", json!("0s")),
         ("query_timeout", json!("1m")),
         ("volume_enabled", json!(true)),

@@ -2,6 +2,7 @@ use super::caseless::CaselessText;
 use super::ip::IpPattern;
 use super::line_filter::folded_pattern;
 use super::probe::{self, Probe};
+use super::search::{Search, StoredMetadata};
 use crate::ast::{CompareOp, LabelFilter, MatchOp, Matcher};
 use crate::exec::batch::text;
 use crate::exec::parsers::array::{Element, each_element};
@@ -26,6 +27,10 @@ pub(crate) enum Condition {
     One {
         name: String,
         test: Test,
+    },
+    Has {
+        search: Box<Search>,
+        negated: bool,
     },
     /// One element of the array `name` passes.
     Any {
@@ -104,6 +109,9 @@ impl Condition {
                 Condition::One { name, test } => Ok(Condition::Any { name, test }),
                 _ => unreachable!("the parser puts one comparison there"),
             },
+            LabelFilter::Has { text, negated } => {
+                Ok(Condition::Has { search: Box::new(Search::compile(text).map_err(ConditionError::Regex)?), negated: *negated })
+            }
             LabelFilter::Text(matcher) => one(&matcher.name, Test::text(matcher).map_err(ConditionError::Regex)?),
             LabelFilter::Number { name, op, value, exact } => one(name, Test::Number { op: *op, value: *value, exact: exact.clone() }),
             LabelFilter::Duration { name, op, nanos } => one(name, Test::Duration { op: *op, nanos: *nanos }),
@@ -116,11 +124,12 @@ impl Condition {
     }
 
     /// Whether the entry passes. A failed conversion sets the entry's error. `lines` are its line, and the original if that differs.
-    pub(crate) fn eval(&self, row: &mut RowLabels, lines: &[&[u8]]) -> bool {
+    pub(crate) fn eval(&self, row: &mut RowLabels, lines: &[&[u8]], metadata: StoredMetadata<'_>) -> bool {
         match self {
             // No short-circuit: the right side may set an error.
-            Condition::And(a, b) => a.eval(row, lines) & b.eval(row, lines),
-            Condition::Or(a, b) => a.eval(row, lines) || b.eval(row, lines),
+            Condition::And(a, b) => a.eval(row, lines, metadata) & b.eval(row, lines, metadata),
+            Condition::Or(a, b) => a.eval(row, lines, metadata) || b.eval(row, lines, metadata),
+            Condition::Has { search, negated } => search.is_in_entry(lines[0], metadata) != *negated,
             Condition::Any { name, test } => {
                 let mut passes = false;
                 each_element(name, row, lines, &mut |element| {
@@ -141,6 +150,11 @@ impl Condition {
         }
     }
 
+    /// Like [`Condition::eval`], for one that does not read the line.
+    pub(crate) fn eval_labels(&self, row: &mut RowLabels) -> bool {
+        self.eval(row, &[&[]], StoredMetadata::default())
+    }
+
     /// The result, if stream labels alone determine it. `label` returns the labels that are the same for all entries.
     pub(crate) fn eval_stream<'a>(&self, label: &impl Fn(&str) -> Option<&'a str>) -> Option<bool> {
         match self {
@@ -155,7 +169,7 @@ impl Condition {
                 _ => None,
             },
             // An IP filter passes entries with an error regardless of the label.
-            Condition::One { test: Test::Ip { .. }, .. } | Condition::Any { .. } => None,
+            Condition::One { test: Test::Ip { .. }, .. } | Condition::Any { .. } | Condition::Has { .. } => None,
             Condition::One { name, test } => label(name).map(|value| test.check(value.as_bytes()) != Verdict::Fail),
         }
     }
@@ -165,7 +179,7 @@ impl Condition {
         match self {
             Condition::And(a, b) => Probe::all([a.probe(), b.probe()]),
             Condition::Or(a, b) => Probe::any([a.probe(), b.probe()]),
-            Condition::Any { .. } => Probe::ANYTHING,
+            Condition::Any { .. } | Condition::Has { .. } => Probe::ANYTHING,
             Condition::One { name, test } => match test.only_values() {
                 Some(values) if is_plain_name(name) => {
                     Probe::any(values.into_iter().map(|value| Probe::MetadataEquals { name: name.clone(), value }))
@@ -180,15 +194,19 @@ impl Condition {
         match self {
             Condition::And(a, b) | Condition::Or(a, b) => a.is_text_only() && b.is_text_only(),
             Condition::One { test, .. } => matches!(test, Test::Text { .. }),
-            Condition::Any { .. } => false,
+            Condition::Any { .. } | Condition::Has { .. } => false,
         }
     }
 
     pub(crate) fn reads_line(&self) -> bool {
+        self.has_part(&|part| !matches!(part, Condition::One { .. }))
+    }
+
+    /// Whether `test` holds for one of the conditions that `and` and `or` connect.
+    pub(crate) fn has_part(&self, test: &impl Fn(&Condition) -> bool) -> bool {
         match self {
-            Condition::And(a, b) | Condition::Or(a, b) => a.reads_line() || b.reads_line(),
-            Condition::One { .. } => false,
-            Condition::Any { .. } => true,
+            Condition::And(a, b) | Condition::Or(a, b) => a.has_part(test) || b.has_part(test),
+            part => test(part),
         }
     }
 
@@ -200,6 +218,7 @@ impl Condition {
                 b.each_name(visit);
             }
             Condition::One { name, .. } | Condition::Any { name, .. } => visit(name),
+            Condition::Has { .. } => {}
         }
     }
 }

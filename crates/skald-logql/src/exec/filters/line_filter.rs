@@ -84,6 +84,17 @@ impl LineMatcher {
                 (LineOperand::Text(text), LineOp::Pattern | LineOp::NotPattern) => parts.add_pattern(text)?,
             }
         }
+        Self::of_operands(parts, negated)
+    }
+
+    /// Passes the lines that have one of `texts` in any case.
+    pub(crate) fn caseless(texts: Vec<String>) -> Result<Self, String> {
+        let mut parts = OperandGroups::default();
+        texts.into_iter().for_each(|text| parts.add_literal(text, true));
+        Self::of_operands(parts, false)
+    }
+
+    fn of_operands(parts: OperandGroups, negated: bool) -> Result<Self, String> {
         let probe = if parts.is_empty() { Probe::ANYTHING } else { Probe::any(parts.probes.clone()) };
         let is_literal = parts.literals.len() + parts.folded.len() == parts.probes.len();
         Ok(LineMatcher { negated, tests: parts.into_tests()?, probe, is_literal })
@@ -134,7 +145,11 @@ fn line_query(probe: &Probe) -> FilterQuery {
         Probe::All(members) => FilterQuery::And(members.iter().map(line_query).collect()),
         Probe::Any(members) => FilterQuery::Or(members.iter().map(line_query).collect()),
         Probe::Contains { literal, ignore_case } => FilterQuery::Contains { literal: literal.clone(), ignore_case: *ignore_case },
-        Probe::MetadataEquals { .. } | Probe::HasMetadata { .. } | Probe::FieldEquals { .. } => FilterQuery::And(Vec::new()),
+        Probe::MetadataEquals { .. }
+        | Probe::HasMetadata { .. }
+        | Probe::MetadataContains { .. }
+        | Probe::PlainText
+        | Probe::FieldEquals { .. } => FilterQuery::And(Vec::new()),
     }
 }
 

@@ -8,6 +8,7 @@ pub(super) mod label_filter;
 pub(super) mod line_filter;
 pub(super) mod pattern_filter;
 pub(super) mod probe;
+pub(super) mod search;
 pub(super) mod selector;
 pub(super) mod stream_policy;
 pub(super) mod stream_test;

@@ -26,6 +26,10 @@ pub enum Probe {
     },
     /// There is structured metadata `name`. Says nothing about streams that have a label `name`.
     HasMetadata { name: String },
+    /// A value of pushed metadata contains these bytes, in any ASCII case. They may be none.
+    MetadataContains { literal: Vec<u8> },
+    /// The line is not stored as JSON or logfmt.
+    PlainText,
     /// The parser finds this value in the line, under any name. It is printable ASCII without space, quote, backslash or bracket.
     /// With `logfmt`, either parser may find it.
     FieldEquals { parser: FieldParser, value: String },
@@ -35,7 +39,7 @@ impl Probe {
     /// Holds for everything.
     pub(crate) const ANYTHING: Probe = Probe::All(Vec::new());
 
-    /// Evaluates the probe with callbacks for literals (`bytes, ignore_case`) and metadata (`name, value`; `None` means any value).
+    /// Evaluates the probe with callbacks for literals (`bytes, ignore_case`) and metadata (`name, value`; an empty name and `None` mean any).
     pub fn may_match(&self, contains: &mut dyn FnMut(&[u8], bool) -> bool, metadata: &mut dyn FnMut(&str, Option<&str>) -> bool) -> bool {
         match self {
             Probe::All(members) => members.iter().all(|member| member.may_match(contains, metadata)),
@@ -43,7 +47,8 @@ impl Probe {
             Probe::Contains { literal, ignore_case } => contains(literal, *ignore_case),
             Probe::MetadataEquals { name, value } => metadata(name, Some(value)),
             Probe::HasMetadata { name } => metadata(name, None),
-            Probe::FieldEquals { .. } => true,
+            Probe::MetadataContains { .. } => metadata("", None),
+            Probe::PlainText | Probe::FieldEquals { .. } => true,
         }
     }
 
@@ -65,7 +70,7 @@ impl Probe {
         match self {
             Probe::All(members) | Probe::Any(members) => members.iter().for_each(|member| member.add_names(names)),
             Probe::MetadataEquals { name, .. } | Probe::HasMetadata { name } => names.push(name),
-            Probe::Contains { .. } | Probe::FieldEquals { .. } => {}
+            Probe::Contains { .. } | Probe::MetadataContains { .. } | Probe::PlainText | Probe::FieldEquals { .. } => {}
         }
     }
 
@@ -111,7 +116,11 @@ impl Probe {
                     .max_by_key(|l| (shortest(l), std::cmp::Reverse(l.len())))
                     .unwrap_or_default()
             }
-            Probe::MetadataEquals { .. } | Probe::HasMetadata { .. } | Probe::FieldEquals { .. } => Vec::new(),
+            Probe::MetadataEquals { .. }
+            | Probe::HasMetadata { .. }
+            | Probe::MetadataContains { .. }
+            | Probe::PlainText
+            | Probe::FieldEquals { .. } => Vec::new(),
         }
     }
 }
@@ -134,6 +143,8 @@ impl std::fmt::Display for Probe {
                 write!(f, "{}{}", String::from_utf8_lossy(literal), if *ignore_case { "/i" } else { "" })
             }
             Probe::MetadataEquals { name, value } => write!(f, "{name}={value}"),
+            Probe::MetadataContains { literal } => write!(f, "metadata:{}/i", String::from_utf8_lossy(literal)),
+            Probe::PlainText => f.write_str("<plain text>"),
             Probe::HasMetadata { name } => write!(f, "{name}=?"),
             Probe::FieldEquals { parser, value } => write!(f, "{}:{value}", parser.as_str()),
         }

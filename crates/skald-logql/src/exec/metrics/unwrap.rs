@@ -38,7 +38,7 @@ impl Unwrapper {
                 0.0
             }
         };
-        self.filters.iter().all(|filter| filter.eval(row, &[])).then_some(value)
+        self.filters.iter().all(|filter| filter.eval_labels(row)).then_some(value)
     }
 
     /// Does the same for the rows of `vectors`. Returns a value for each row of their batch.

@@ -1,9 +1,11 @@
+use super::fields::FieldParser;
 use super::json::JSON_ERROR;
 use super::json_path::{self, PathPart};
 use super::logfmt::{self, LogfmtBuffers};
 use crate::exec::filters::label_filter::Verdict;
 use crate::exec::pipeline::Hints;
 use crate::exec::row::{ERROR, ERROR_DETAILS, EXTRACTED, RowLabels};
+use skald_model::Labels;
 use std::borrow::Cow;
 
 /// A longer name takes room even if the entry has it already. Nested keys can repeat it many times at no cost in the line.
@@ -29,7 +31,7 @@ impl PutBuffers {
     }
 }
 
-type Listener<'a> = &'a mut dyn FnMut(&[u8], &[u8]);
+type Listener<'a> = &'a mut dyn FnMut(Option<FieldParser>, &[u8], &[u8]);
 
 /// Turns a parser's output into labels, resolving name collisions.
 pub(crate) struct Extractor<'a> {
@@ -42,17 +44,33 @@ pub(crate) struct Extractor<'a> {
     pub(crate) dropped: bool,
     /// If set, it gets each name and value as the parser read it, and no label is set.
     listener: Option<Listener<'a>>,
+    /// For the listener: the stage besides `parse` that finds the next fields.
+    pub(super) parser: Option<FieldParser>,
 }
 
 impl<'a> Extractor<'a> {
     /// Creates an extractor for one parser and one entry.
     pub(crate) fn new(row: &'a mut RowLabels, hints: &'a Hints, buffers: &'a mut PutBuffers) -> Self {
         let missing = hints.required.as_ref().map_or(usize::MAX, Vec::len);
-        Extractor { row, hints, buffers, missing, dropped: false, listener: None }
+        Extractor { row, hints, buffers, missing, dropped: false, listener: None, parser: None }
     }
 
     pub(crate) fn passing_to(self, listener: Listener<'a>) -> Self {
         Extractor { listener: Some(listener), ..self }
+    }
+
+    pub(super) fn stream(&self) -> &Labels {
+        self.row.stream()
+    }
+
+    /// `None` for all labels.
+    pub(super) fn required(&self) -> Option<&'a [String]> {
+        self.hints.required.as_deref()
+    }
+
+    /// Whether it has told a parser to stop.
+    pub(super) fn is_done(&self) -> bool {
+        self.dropped || self.missing == 0 || self.row.is_full()
     }
 
     #[inline]
@@ -85,7 +103,7 @@ impl<'a> Extractor<'a> {
     /// Sets a label verbatim; the first value for a name wins.
     pub(crate) fn put(&mut self, name: &[u8], value: &[u8]) -> Flow {
         if let Some(listener) = &mut self.listener {
-            listener(name, value);
+            listener(self.parser, name, value);
             return Flow::Continue;
         }
         self.put_as(name, name, value)

@@ -525,7 +525,7 @@ pub(crate) fn unescape(raw: &[u8], rules: Escapes, out: &mut Vec<u8>) -> bool {
 }
 
 /// Decodes `\uXXXX` or a surrogate pair into a character and the escape's length. The error is true for a lone surrogate.
-fn unicode_escape(raw: &[u8]) -> Result<(char, usize), bool> {
+pub(crate) fn unicode_escape(raw: &[u8]) -> Result<(char, usize), bool> {
     let unit = |at: usize| -> Option<u32> {
         let escape = raw.get(at..at + 6)?;
         let digits = std::str::from_utf8(&escape[2..]).ok()?;

@@ -3,6 +3,7 @@
 pub(super) mod array;
 pub(super) mod extract;
 pub(super) mod fields;
+pub(super) mod formats;
 pub(super) mod json;
 pub(super) mod json_path;
 pub(super) mod leads;

@@ -26,15 +26,16 @@ impl RegexpParser {
         Ok(RegexpParser { regex, groups })
     }
 
-    /// Sets a label for each named group of the first match. Unmatched groups give empty labels.
-    pub(crate) fn extract(&self, line: &[u8], out: &mut Extractor<'_>) {
-        let Some(captures) = self.regex.captures(line) else { return };
+    /// Sets a label for each named group of the first match. Unmatched groups give empty labels. False if there is no match.
+    pub(crate) fn extract(&self, line: &[u8], out: &mut Extractor<'_>) -> bool {
+        let Some(captures) = self.regex.captures(line) else { return false };
         for (group, label) in &self.groups {
             let value = captures.get(*group).map_or(&b""[..], |found| found.as_bytes());
             if out.put(label, value) == Flow::Stop {
-                return;
+                break;
             }
         }
+        true
     }
 }
 
@@ -69,6 +70,13 @@ impl PatternParser {
     pub(crate) fn way_to(&self, label: &str) -> Option<(&[u8], Vec<Option<&Finder<'static>>>)> {
         let last = self.captures.iter().position(|(own, _)| own == label)?;
         Some((&self.start, self.captures[..=last].iter().map(|(_, end)| end.as_ref()).collect()))
+    }
+
+    /// Whether the line has all its literals.
+    pub(crate) fn fits(&self, line: &[u8]) -> bool {
+        let Some(rest) = line.strip_prefix(self.start.as_slice()) else { return false };
+        let mut ends = self.captures.iter().filter_map(|(_, end)| end.as_ref());
+        ends.try_fold(rest, |rest, end| Some(&rest[end.find(rest)? + end.needle().len()..])).is_some()
     }
 
     /// Extracts the text between literals as labels. If a literal is missing, the capture before it takes the rest of the line.

@@ -90,7 +90,7 @@ fn split(text: &[u8], mark: u8) -> (&[u8], &[u8]) {
 }
 
 /// A text that does not decode to UTF-8 stays as it is.
-fn decoded(text: &[u8]) -> Cow<'_, [u8]> {
+pub(super) fn decoded(text: &[u8]) -> Cow<'_, [u8]> {
     match Cow::from(percent_decode(text)) {
         Cow::Owned(bytes) if str::from_utf8(&bytes).is_ok() => Cow::Owned(bytes),
         _ => Cow::Borrowed(text),

@@ -31,7 +31,7 @@ pub(super) fn clauses_of(condition: &Condition) -> Vec<Clause<'_>> {
             let best = |side| clauses_of(side).into_iter().max_by_key(|clause| clause.iter().map(|(_, literal)| literal.len()).min());
             best(a).zip(best(b)).map(|(a, b)| a.into_iter().chain(b).collect()).into_iter().collect()
         }
-        Condition::Any { .. } => Vec::new(),
+        Condition::Any { .. } | Condition::Has { .. } => Vec::new(),
         Condition::One { name, .. } if names_error(name) => Vec::new(),
         Condition::One { name, test } => clause_of(Some(name), test.literals()).into_iter().collect(),
     }

@@ -86,7 +86,7 @@ impl Sieve {
             if left.len() > 1 {
                 scratch.row.begin_next();
                 scratch.row.add_row_metadata(batch, &columns, row);
-                let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row], bounds: batch.bounds };
+                let entry = Origin::of(batch, row);
                 self.sift(&mut left, entry, &mut scratch)?;
             }
             left.iter().for_each(|member| selected[*member].push(row as u32));
@@ -131,7 +131,8 @@ impl Sieve {
         scratch.row.remove(ERROR);
         Pipeline::run_hinted(step, &self.hints, entry, scratch);
         let line = scratch.line(entry.line);
-        let may_nest = matches!(step, Step::Json) && matches!(line.trim_ascii_start(), [b'{', rest @ ..] if rest.contains(&b'{'));
+        let may_nest =
+            matches!(step, Step::Json | Step::Parse(_)) && matches!(line.trim_ascii_start(), [b'{', rest @ ..] if rest.contains(&b'{'));
         let is_broken = may_nest && (scratch.row.error().is_some() || serde_json::from_slice::<IgnoredAny>(line).is_err());
         !is_broken && !scratch.row.is_full()
     }
@@ -166,7 +167,7 @@ fn may_pass(condition: &Condition, labels: &mut RowLabels) -> bool {
     match condition {
         Condition::And(a, b) => may_pass(a, labels) && may_pass(b, labels),
         Condition::Or(a, b) => may_pass(a, labels) || may_pass(b, labels),
-        Condition::One { name, test } => names_error(name) || matches!(test, Test::Ip { .. }) || condition.eval(labels, &[]),
-        Condition::Any { .. } => true,
+        Condition::One { name, test } => names_error(name) || matches!(test, Test::Ip { .. }) || condition.eval_labels(labels),
+        Condition::Any { .. } | Condition::Has { .. } => true,
     }
 }

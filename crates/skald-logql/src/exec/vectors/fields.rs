@@ -31,6 +31,7 @@ impl Vectors<'_> {
     /// What `parser` finds for the label `name`.
     pub(super) fn field(&mut self, parser: &Step, name: &str, rows: &[u32], values: &mut Dictionary) -> Vec<u32> {
         let found = match parser {
+            Step::Parse(own) => self.of_any_format(own, name, rows, values),
             Step::Json => self.json(name, rows, values),
             Step::Logfmt(options) => self.logfmt(name, Decoding::Logfmt { keeps_empty: options.keep_empty }, rows, values),
             Step::JsonPaths(paths) if let Some((_, path)) = paths.iter().find(|(label, _)| label == name) => {
@@ -54,7 +55,7 @@ impl Vectors<'_> {
         ids
     }
 
-    fn json(&mut self, name: &str, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
+    pub(super) fn json(&mut self, name: &str, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
         let query =
             FieldQuery { syntax: Syntax::Json, name: name.as_bytes(), matches: &|keys| is_label_of(name, keys), minds_objects: false };
         let ids = self.stored_field(&query, Decoding::Json, rows, values)?;
@@ -75,9 +76,7 @@ impl Vectors<'_> {
 
     /// Pairs in plain text are found in its shapes. Those in the strings of JSON are left to the row path.
     fn logfmt(&mut self, name: &str, decoding: Decoding<'_>, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
-        let query =
-            FieldQuery { syntax: Syntax::Logfmt, name: name.as_bytes(), matches: &|keys| is_label_of(name, keys), minds_objects: false };
-        let ids = self.stored_field(&query, decoding, rows, values)?;
+        let ids = self.stored_pair(name, decoding, rows, values)?;
         let keeps_empty = matches!(decoding, Decoding::Logfmt { keeps_empty: true });
         let minds_bare_keys = keeps_empty || matches!(decoding, Decoding::LogfmtKey);
         let is_in_json = self.columns.as_mut()?.json_may_have_pair(name.as_bytes());
@@ -112,6 +111,13 @@ impl Vectors<'_> {
         Some(or_else(ids, rows, |rows| vec![values.add_text(b""); rows.len()]))
     }
 
+    /// In the lines that are stored as logfmt.
+    pub(super) fn stored_pair(&mut self, name: &str, decoding: Decoding<'_>, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
+        let query =
+            FieldQuery { syntax: Syntax::Logfmt, name: name.as_bytes(), matches: &|keys| is_label_of(name, keys), minds_objects: false };
+        self.stored_field(&query, decoding, rows, values)
+    }
+
     fn stored_field(&mut self, query: &FieldQuery<'_>, decoding: Decoding<'_>, rows: &[u32], values: &mut Dictionary) -> Option<Vec<u32>> {
         self.load_kinds()?;
         if self.kinds.distinct().iter().all(|kind| kind.syntax() != Some(query.syntax)) {
@@ -131,8 +137,8 @@ impl Vectors<'_> {
 #[inline]
 fn flags_of(parser: &Step, kind: LineKind) -> u8 {
     match (parser, kind.syntax()) {
-        (Step::Json, _) if kind.may_open_object() => flag::DOUBT,
-        (Step::Json, Some(Syntax::Json)) => 0,
+        (Step::Json | Step::Parse(_), _) if kind.may_open_object() => flag::DOUBT,
+        (Step::Json, Some(Syntax::Json)) | (Step::Parse(_), _) => 0,
         (Step::JsonPaths(_), _) if kind.may_open_value() => flag::DOUBT,
         (Step::Json | Step::JsonPaths(_), None | Some(Syntax::Logfmt)) => flag::JSON_ERROR | flag::DETAILS,
         (_, None | Some(Syntax::Json)) if parser.is_strict() => flag::DOUBT,
@@ -141,7 +147,7 @@ fn flags_of(parser: &Step, kind: LineKind) -> u8 {
     }
 }
 
-fn doubtful_if(is_doubtful: bool) -> u32 {
+pub(super) fn doubtful_if(is_doubtful: bool) -> u32 {
     if is_doubtful { DOUBTFUL } else { ABSENT }
 }
 
@@ -158,7 +164,7 @@ fn is_label_of(name: &str, keys: &[&[u8]]) -> bool {
 
 /// How a parser turns what is written into a value.
 #[derive(Clone, Copy)]
-enum Decoding<'p> {
+pub(super) enum Decoding<'p> {
     Verbatim,
     Json,
     /// The rest of the path, which leads into an array.
@@ -169,14 +175,14 @@ enum Decoding<'p> {
     LogfmtKey,
 }
 
-struct Sink<'v> {
+pub(super) struct Sink<'v> {
     decoding: Decoding<'v>,
     values: &'v mut Dictionary,
     buffer: Vec<u8>,
 }
 
 impl<'v> Sink<'v> {
-    fn new(decoding: Decoding<'v>, values: &'v mut Dictionary) -> Self {
+    pub(super) fn new(decoding: Decoding<'v>, values: &'v mut Dictionary) -> Self {
         Sink { decoding, values, buffer: Vec::new() }
     }
 }

@@ -61,6 +61,7 @@ impl Vectors<'_> {
                 passed
             }
             Condition::One { name, test } => self.test(name, test, steps, rows),
+            Condition::Has { search, negated } => self.search_entries(search, *negated, rows),
             Condition::Any { .. } => {
                 self.doubt(&rows, |_| true);
                 rows
@@ -214,7 +215,7 @@ fn only_name(condition: &Condition) -> Option<&str> {
 fn text_outcome(condition: &Condition, value: Value<'_>) -> Outcome {
     match condition {
         Condition::One { test, .. } => outcome(test, value),
-        Condition::Any { .. } => Outcome::Doubt,
+        Condition::Has { .. } | Condition::Any { .. } => Outcome::Doubt,
         Condition::And(one, two) | Condition::Or(one, two) => match (condition, text_outcome(one, value)) {
             (Condition::And(..), Outcome::Pass) | (Condition::Or(..), Outcome::Fail) => text_outcome(two, value),
             (_, decided) => decided,

@@ -9,8 +9,10 @@
 mod derived;
 mod fields;
 mod filters;
+mod formats;
 mod labels;
 mod plan;
+mod search;
 mod vector;
 
 pub(crate) use plan::Goal;
@@ -143,7 +145,7 @@ impl<'a> Vectors<'a> {
     /// Whether rows may be left that lack a text which a label filter needs.
     pub fn leaves_implied_filters(&self) -> bool {
         let has_later_filter = self.pipeline.steps()[self.plan().steps..].iter().any(|step| matches!(step, Step::Filter(_)));
-        !self.pipeline.parts.implied.is_empty() && (has_later_filter || self.has_seen(flag::DOUBT))
+        self.pipeline.parts.implied.iter().any(|implied| has_later_filter || implied.matcher.is_some() && self.has_seen(flag::DOUBT))
     }
 
     /// How many of the rows that are gone had their lines put together.

@@ -29,6 +29,8 @@ pub struct VectorPlan {
     pub(crate) parses: bool,
     pub(super) searches_lines: bool,
     reads_all_fields: bool,
+    /// Whether a parser reads the shapes of any plain text.
+    reads_plain_text: bool,
     /// The labels that the other steps and the consumer use.
     pub(crate) outputs: BTreeSet<String>,
     /// The step of a parser, and the number of an early filter that it has to run.
@@ -42,8 +44,8 @@ pub struct VectorPlan {
 /// A numeric filter that every entry must pass.
 #[derive(Debug)]
 struct Comparison {
-    /// That of the only parser before it, if any.
-    syntax: Option<Syntax>,
+    /// Those of the only parser before it, if any.
+    syntaxes: &'static [Syntax],
     name: String,
     op: CompareOp,
     value: f64,
@@ -80,10 +82,15 @@ impl VectorPlan {
             metadata = Columns::All;
             parsed.extend(steps.iter().flat_map(Step::named_labels));
         }
+        let searches_entries = steps.iter().any(Step::searches);
+        if searches_entries {
+            metadata = Columns::All;
+        }
         parsed.iter().for_each(|name| metadata.add(name));
         let fields = parsed.into_iter().filter(|_| parses).map(|name| (name.to_owned(), field_hashes(name, steps))).collect();
 
-        let searches_lines = parts.reads_columns && parts.line_filters.iter().any(|filter| is_exact || !filter.probe().is_anything());
+        let searches_lines =
+            searches_entries || parts.reads_columns && parts.line_filters.iter().any(|filter| is_exact || !filter.probe().is_anything());
         VectorPlan {
             steps: steps.len(),
             is_exact,
@@ -92,6 +99,7 @@ impl VectorPlan {
             parses,
             searches_lines,
             reads_all_fields: searches_lines || steps.iter().any(|step| matches!(step, Step::Pattern(_))),
+            reads_plain_text: steps.iter().any(|step| matches!(step, Step::Parse(_))),
             outputs,
             early,
             metadata,
@@ -141,6 +149,7 @@ impl VectorPlan {
         }
         pages.extend(block.field_map.filter(|_| self.parses).map(|map| map.extent));
         let mut needs_shapes = self.reads_all_fields || block.field_map.is_none_or(|map| map.is_partial);
+        needs_shapes |= self.reads_plain_text && block.may_have_plain_text();
         if self.reads_all_fields {
             pages.extend(block.fields.iter().map(|field| field.extent));
         }
@@ -154,11 +163,11 @@ impl VectorPlan {
 
     /// False if the numeric bounds of a block rule out all its rows. `is_label` tells whether any stream to read has a label.
     pub fn can_pass(&self, block: &BlockEntry, is_label: impl Fn(&str) -> bool) -> bool {
-        self.comparisons.iter().all(|Comparison { syntax, name, op, value }| {
+        self.comparisons.iter().all(|Comparison { syntaxes, name, op, value }| {
             let mut columns = block.columns_named(name);
-            let bounds = match (syntax, columns.next(), columns.next()) {
-                (None, Some(column), None) => column.bounds(),
-                (Some(syntax), None, _) => block.ranges.as_ref().and_then(|ranges| ranges.get(*syntax, name)),
+            let bounds = match (syntaxes, columns.next(), columns.next()) {
+                ([], Some(column), None) => column.bounds(),
+                (_, None, _) => syntaxes.iter().find_map(|syntax| block.ranges.as_ref()?.get(*syntax, name)),
                 _ => None,
             };
             bounds.is_none_or(|bounds| admits(&bounds, *op, *value)) || is_label(name)
@@ -176,7 +185,9 @@ fn outputs(goal: Goal<'_>, able: &[Step], others: &[Step]) -> Option<BTreeSet<St
     let mut names: BTreeSet<String> = match key {
         SeriesKey::By(names) => names.iter().cloned().collect(),
         SeriesKey::Without { .. }
-            if able.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_)) || step.removes_labels() || step.has_inputs()) =>
+            if able.iter().any(|step| {
+                matches!(step, Step::Json | Step::Logfmt(_) | Step::Parse(_)) || step.removes_labels() || step.has_inputs()
+            }) =>
         {
             return None;
         }
@@ -203,7 +214,7 @@ fn early_filters(parts: &PipelineParts, steps: &[Step]) -> Vec<(usize, usize)> {
     let mut early = Vec::new();
     for (number, (name, _)) in parts.hints.early.iter().enumerate() {
         let own = steps.iter().position(|step| matches!(step, Step::Filter(Condition::One { name: tested, .. }) if tested == name));
-        for parser in (0..steps.len()).filter(|at| matches!(steps[*at], Step::Json | Step::Logfmt(_) | Step::Pattern(_))) {
+        for parser in (0..steps.len()).filter(|at| matches!(steps[*at], Step::Json | Step::Logfmt(_) | Step::Parse(_) | Step::Pattern(_))) {
             let between = own.and_then(|own| steps.get(parser..own));
             if !is_plain_name(name) || between.is_none_or(|between| between.iter().any(|step| step.overwrites(name))) {
                 early.push((parser, number));
@@ -218,7 +229,7 @@ fn field_hashes(name: &str, steps: &[Step]) -> Vec<NameHash> {
     let mut hashes = Vec::new();
     for step in steps {
         match step {
-            Step::Json | Step::Logfmt(_) => hashes.extend([hash(name), hash(name.trim_end_matches(EXTRACTED))]),
+            Step::Json | Step::Logfmt(_) | Step::Parse(_) => hashes.extend([hash(name), hash(name.trim_end_matches(EXTRACTED))]),
             Step::JsonPaths(paths) => {
                 hashes.extend(paths.iter().filter(|(label, _)| label == name).map(|(_, path)| NameHash::of(&leading_keys(path))))
             }
@@ -235,14 +246,15 @@ fn field_hashes(name: &str, steps: &[Step]) -> Vec<NameHash> {
 /// The numeric filters before the first parser, and directly after it.
 fn comparisons(steps: &[Step]) -> Vec<Comparison> {
     let mut found = Vec::new();
-    let mut syntax = None;
+    let mut syntaxes: &[Syntax] = &[];
     for step in steps {
         match step {
-            Step::Json if syntax.is_none() => syntax = Some(Syntax::Json),
-            Step::Logfmt(_) if syntax.is_none() => syntax = Some(Syntax::Logfmt),
+            Step::Json if syntaxes.is_empty() => syntaxes = &[Syntax::Json],
+            Step::Logfmt(_) if syntaxes.is_empty() => syntaxes = &[Syntax::Logfmt],
+            Step::Parse(own) if syntaxes.is_empty() && own.is_empty() => syntaxes = &[Syntax::Json, Syntax::Logfmt],
             Step::Filter(condition) => found.extend(condition.conjuncts().filter_map(|condition| match condition {
                 Condition::One { name, test: Test::Number { op, value, .. } } if is_plain_name(name) => {
-                    Some(Comparison { syntax, name: name.clone(), op: *op, value: *value })
+                    Some(Comparison { syntaxes, name: name.clone(), op: *op, value: *value })
                 }
                 _ => None,
             })),

@@ -1,6 +1,6 @@
 //! Runs label filters on vectors, and the parsers before them.
 
-use crate::exec::{LabelItem, Step, names_error};
+use crate::exec::{Condition, LabelItem, Step, names_error};
 use std::collections::BTreeSet;
 
 /// Reading a label goes through all steps before it, and through their expressions.
@@ -12,7 +12,10 @@ const URLS_MAX: usize = 4;
 /// The number of leading steps that vectors are able to run.
 pub(super) fn vector_steps(steps: &[Step], reads_columns: bool) -> usize {
     let is_able = |step: &&Step| match step {
-        Step::Filter(condition) => !condition.reads_line(),
+        Step::Filter(condition) => {
+            !condition.has_part(&|part| matches!(part, Condition::Any { .. })) && (reads_columns || !step.searches())
+        }
+        Step::Parse(_) => reads_columns,
         Step::Keep(_) | Step::Join(_) => true,
         Step::Url(_) => steps.iter().filter(|step| matches!(step, Step::Url(_))).count() <= URLS_MAX,
         Step::Drop(items) => items.iter().all(|item| item.takes_any() || !names_error(&item.name)),

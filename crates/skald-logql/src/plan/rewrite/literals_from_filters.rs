@@ -8,6 +8,8 @@
 //!   with a short escape (such as `\/`, `\"`, `\n`), at spaces, which may replace invalid bytes, and at non-ASCII characters. Each
 //!   character of a piece appears either literally or as `\u00XX`, so the line contains either the piece, or a prefix of it followed by the
 //!   escape of the next character.
+//! - `parse` copies or unescapes most values too, and those of a tenant's own formats always, so an ingester need not know these. For each
+//!   field that it decodes further, lines with a sign of that pass as well.
 //! - A filter that ignores case gives a line filter that does. The Kelvin sign and the long s are cases of `k` and `s`, so their escapes are
 //!   searched too.
 //! - Metadata and stream labels take precedence over parsed labels. Rows with a stream label or metadata column of that name are not
@@ -15,7 +17,7 @@
 //! - A dropped entry reports no error, so it is safe to drop it before a parser could set one.
 
 use crate::ast::{LineFilter, LineOp, LineOperand};
-use crate::exec::{Condition, FieldParser, ImpliedFilter, LineMatcher, PathPart, Probe, Step, WIDE_CASES, is_plain_name};
+use crate::exec::{Condition, Field, FieldParser, ImpliedFilter, LineMatcher, PathPart, Probe, Search, Step, WIDE_CASES, is_plain_name};
 use std::collections::HashSet;
 
 /// The prefix of every `\u` escape of an ASCII character.
@@ -36,10 +38,16 @@ struct Source {
     quoted: bool,
     /// Set if every parsed label is a whole field of this parser. `logfmt` also stands for both.
     fields_of: Option<FieldParser>,
+    /// Whether `parse` may have read them. Then `fields_of` says nothing about plain text.
+    has_formats: bool,
 }
 
 impl Source {
-    const ARRAY: Source = Source { escapes: true, quoted: false, fields_of: None };
+    const ARRAY: Source = Source { escapes: true, quoted: false, fields_of: None, has_formats: false };
+
+    fn sign_of_decoding(self, name: &str) -> Option<&'static str> {
+        Field::named(name).filter(|_| self.has_formats)?.sign_of_decoding()
+    }
 }
 
 /// The line filters and block probes implied by label filters after parsers.
@@ -50,24 +58,22 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
     for step in steps {
         let is_written = |name: &str| written.contains(name) || deriving.iter().any(|step| step.may_derive(name));
         let fields_of = field_parser(step).and_then(|parser| source.map_or(Some(parser), |source| Some(source.fields_of?.max(parser))));
+        let has_formats = matches!(step, Step::Parse(_)) || source.is_some_and(|source| source.has_formats);
         match step {
             Step::Filter(condition) => {
-                let Some(source) = source else { continue };
                 let mut touched = false;
                 condition.each_name(&mut |name| touched |= is_written(name));
-                if touched {
-                    continue;
-                }
+                let source = source.filter(|_| !touched);
                 probes.push(probe(condition, source));
                 filters.extend(filter(condition, source));
             }
-            Step::Json | Step::Logfmt(_) | Step::LogfmtKeys { .. } => {
-                source = Some(Source { escapes: true, quoted: source.is_none_or(|source| source.quoted), fields_of });
+            Step::Json | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Parse(_) => {
+                source = Some(Source { escapes: true, quoted: source.is_none_or(|source| source.quoted), fields_of, has_formats });
             }
             // A path can lead to an array, which is one value with its brackets.
-            Step::JsonPaths(_) => source = Some(Source { escapes: true, quoted: false, fields_of }),
+            Step::JsonPaths(_) => source = Some(Source { escapes: true, quoted: false, fields_of, has_formats }),
             Step::Regexp(_) | Step::Pattern(_) => {
-                source = Some(Source { fields_of, ..source.unwrap_or(Source { escapes: false, quoted: true, fields_of }) });
+                source = Some(Source { fields_of, ..source.unwrap_or(Source { escapes: false, quoted: true, fields_of, has_formats }) });
             }
             Step::LabelFormat(format) => format.each_name(&mut |name| {
                 written.insert(name.to_owned());
@@ -94,6 +100,8 @@ pub(super) fn implied(steps: &[Step]) -> (Vec<ImpliedFilter>, Vec<Probe>) {
 fn field_parser(step: &Step) -> Option<FieldParser> {
     match step {
         Step::Json => Some(FieldParser::Json),
+        // Filters that know the values of JSON also know those of the lines that are stored as logfmt.
+        Step::Parse(own) if own.is_empty() => Some(FieldParser::Json),
         Step::JsonPaths(paths) if paths.iter().flat_map(|(_, path)| path).all(|part| matches!(part, PathPart::Key(_))) => {
             Some(FieldParser::Json)
         }
@@ -102,18 +110,20 @@ fn field_parser(step: &Step) -> Option<FieldParser> {
     }
 }
 
-/// What a matching entry's line or metadata must contain.
-fn probe(condition: &Condition, source: Source) -> Probe {
+/// What a matching entry's line or metadata must contain. Without a `source`, nothing is known about labels.
+fn probe(condition: &Condition, source: Option<Source>) -> Probe {
     match condition {
+        Condition::Has { search, negated: false } => search.probe(),
+        Condition::Has { negated: true, .. } => Probe::ANYTHING,
         Condition::And(a, b) => Probe::all([probe(a, source), probe(b, source)]),
         Condition::Or(a, b) => Probe::any([probe(a, source), probe(b, source)]),
         Condition::Any { name, test } => {
-            let Some(texts) = test.needed_texts().filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
+            let Some((texts, source)) = test.needed_texts().zip(source).filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
             let in_line = texts.iter().map(|text| Probe::all(pieces(text, Source::ARRAY).map(contains)));
-            Probe::any(in_line.chain([contains(ASCII_ESCAPE), Probe::HasMetadata { name: name.clone() }]))
+            or_decoded(Probe::any(in_line.chain([contains(ASCII_ESCAPE), Probe::HasMetadata { name: name.clone() }])), name, source)
         }
         Condition::One { name, test } => {
-            let Some(texts) = test.needed_texts().filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
+            let Some((texts, source)) = test.needed_texts().zip(source).filter(|_| is_plain_name(name)) else { return Probe::ANYTHING };
             let whole = test.only_values().is_some();
             let in_line = |text: &str| {
                 let begins_value = |piece: &str| whole && source.quoted && piece.as_ptr() == text.as_ptr();
@@ -130,7 +140,8 @@ fn probe(condition: &Condition, source: Source) -> Probe {
                 false => Probe::HasMetadata { name: name.clone() },
             };
             let as_field = |text: &str| as_field(text, source).filter(|_| whole);
-            Probe::any(texts.iter().flat_map(|text| [in_metadata(text), Probe::all(as_field(text).into_iter().chain([in_line(text)]))]))
+            let places = |text: &String| [in_metadata(text), Probe::all(as_field(text).into_iter().chain([in_line(text)]))];
+            or_decoded(Probe::any(texts.iter().flat_map(places)), name, source)
         }
     }
 }
@@ -144,13 +155,14 @@ fn one_of(name: &str, values: &[&str], source: Option<Source>) -> Probe {
         let written = Probe::any([plain].into_iter().chain(source.escapes.then(|| contains(ASCII_ESCAPE))));
         Probe::all(as_field(value, source).into_iter().chain([written]))
     };
-    Probe::any(in_metadata.chain(values.iter().map(in_line)))
+    or_decoded(Probe::any(in_metadata.chain(values.iter().map(in_line))), name, source)
 }
 
 /// For a label whose whole value is `text`.
 fn as_field(text: &str, source: Source) -> Option<Probe> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\{[".contains(&byte));
-    source.fields_of.filter(|_| is_plain).map(|parser| Probe::FieldEquals { parser, value: text.to_owned() })
+    let field = Probe::FieldEquals { parser: source.fields_of.filter(|_| is_plain)?, value: text.to_owned() };
+    Some(Probe::any([field].into_iter().chain(source.has_formats.then_some(Probe::PlainText))))
 }
 
 fn contains(text: &str) -> Probe {
@@ -169,10 +181,35 @@ fn escaped(text: &str, behind_quote: bool) -> Vec<Probe> {
     text.char_indices().map(by_first).collect()
 }
 
-/// The condition's implied line filter, if it requires a literal of useful length.
-fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
-    let source = if condition.reads_line() { Source::ARRAY } else { source };
-    let (mut texts, caseless): (Vec<String>, Vec<bool>) = alternatives(condition, source)?.into_iter().unzip();
+/// For a label that `parse` may have decoded: `probe`, unless the line is plain text with the sign of that.
+fn or_decoded(probe: Probe, name: &str, source: Source) -> Probe {
+    Probe::any([probe].into_iter().chain(source.sign_of_decoding(name).map(|sign| Probe::all([Probe::PlainText, contains(sign)]))))
+}
+
+/// The condition's implied filter, if it requires a search, or a literal of useful length.
+fn filter(condition: &Condition, source: Option<Source>) -> Option<ImpliedFilter> {
+    let has_array = condition.has_part(&|part| matches!(part, Condition::Any { .. }));
+    let source = source.map(|source| Source { escapes: source.escapes || has_array, ..source });
+    let (mut literals, mut searches, mut texts) = (Vec::new(), Vec::new(), Vec::new());
+    for needed in alternatives(condition, source)? {
+        match needed {
+            Needed::Literal(text, ignore_case) => literals.push((text, ignore_case)),
+            Needed::Search(search) => searches.push(search.clone()),
+        }
+    }
+    let (mut names, mut matcher) = (Vec::new(), None);
+    if let Some(source) = source.filter(|_| !literals.is_empty()) {
+        let filter = line_filter(literals, source);
+        condition.each_name(&mut |name| names.push(name.to_owned()));
+        matcher = Some(LineMatcher::compile(&filter).ok()?);
+        texts.push(filter.to_string());
+    }
+    texts.extend(searches.iter().map(|search| format!("may have {:?}", String::from_utf8_lossy(search.text()))));
+    Some(ImpliedFilter { names, matcher, searches, text: texts.join(" or ") })
+}
+
+fn line_filter(literals: Vec<(String, bool)>, source: Source) -> LineFilter {
+    let (mut texts, caseless): (Vec<String>, Vec<bool>) = literals.into_iter().unzip();
     let ignores_case = caseless.contains(&true);
     if source.escapes {
         for (wide, letter) in WIDE_CASES {
@@ -184,32 +221,43 @@ fn filter(condition: &Condition, source: Source) -> Option<ImpliedFilter> {
     }
     texts.sort();
     texts.dedup();
-    let mut names = Vec::new();
-    condition.each_name(&mut |name| names.push(name.to_owned()));
-    let filter = if ignores_case {
+    if ignores_case {
         let patterns = texts.iter().map(|text| format!("(?i){}", regex::escape(text)));
         LineFilter { op: LineOp::Regex, operands: patterns.map(LineOperand::Text).collect() }
     } else {
         LineFilter { op: LineOp::Contains, operands: texts.into_iter().map(LineOperand::Text).collect() }
-    };
-    LineMatcher::compile(&filter).ok().map(|matcher| ImpliedFilter { names, matcher, text: filter.to_string() })
+    }
 }
 
-/// Every matching line contains one of these strings, unless it uses escapes. Each says whether it may be in another case.
-fn alternatives(condition: &Condition, source: Source) -> Option<Vec<(String, bool)>> {
+#[derive(Clone)]
+enum Needed<'a> {
+    /// It says whether it may be in another case.
+    Literal(String, bool),
+    Search(&'a Search),
+}
+
+/// Every matching entry has one of these, unless its line uses escapes.
+fn alternatives(condition: &Condition, source: Option<Source>) -> Option<Vec<Needed<'_>>> {
     match condition {
+        Condition::Has { search, negated } => (!negated).then(|| vec![Needed::Search(search)]),
         Condition::And(a, b) => {
-            let shortest = |texts: &Vec<(String, bool)>| texts.iter().map(|(text, _)| text.len()).min();
+            let len = |needed: &Needed<'_>| match needed {
+                Needed::Literal(text, _) => text.len(),
+                Needed::Search(search) => search.text().len(),
+            };
+            let shortest = |all: &Vec<Needed<'_>>| all.iter().map(len).min();
             [alternatives(a, source), alternatives(b, source)].into_iter().flatten().max_by_key(shortest)
         }
         Condition::Or(a, b) => Some([alternatives(a, source)?, alternatives(b, source)?].concat()),
         Condition::One { name, test } | Condition::Any { name, test } => {
+            let source = source?;
             let literals = Some(test.literals().best_literals()).filter(|literals| !literals.is_empty() && is_plain_name(name))?;
             let longest = |(literal, ignore_case)| {
                 let piece = pieces(std::str::from_utf8(literal).ok()?, source).max_by_key(|piece| piece.len())?;
-                (piece.len() >= PIECE_LEN_MIN).then(|| (piece.to_owned(), ignore_case))
+                (piece.len() >= PIECE_LEN_MIN).then(|| Needed::Literal(piece.to_owned(), ignore_case))
             };
-            literals.into_iter().map(longest).collect()
+            let sign = source.sign_of_decoding(name).map(|sign| Some(Needed::Literal(sign.to_owned(), false)));
+            literals.into_iter().map(longest).chain(sign).collect()
         }
     }
 }

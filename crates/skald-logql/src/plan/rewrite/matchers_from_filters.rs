@@ -21,7 +21,7 @@ pub(super) fn stream_tests(steps: &[Step]) -> Vec<StreamTest> {
                 tests.push(StreamTest { step: at, written: of_filter });
             }
             Step::Json | Step::JsonPaths(_) | Step::Logfmt(_) | Step::LogfmtKeys { .. } | Step::Regexp(_) | Step::Pattern(_) => {}
-            Step::Decolorize | Step::Line(_) | Step::LineFormat(_) | Step::Url(_) | Step::Join(_) => {}
+            Step::Parse(_) | Step::Decolorize | Step::Line(_) | Step::LineFormat(_) | Step::Url(_) | Step::Join(_) => {}
             Step::Unnest(array) => written.extend([array.clone()]),
             Step::LabelFormat(format) => format.each_name(&mut |name| {
                 written.insert(name.to_owned());

@@ -9,13 +9,14 @@ pub(super) fn of_stages(line_filters: &[LineMatcher], steps: &[Step], hints: &Hi
         needs.lines = LineNeed::Bytes;
     }
     // A parser renames a label that collides with a metadata column.
-    if steps.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_))) {
+    if steps.iter().any(|step| matches!(step, Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_) | Step::Parse(_))) {
         hints.required.iter().flatten().for_each(|name| needs.columns.add(name));
     }
     for step in steps {
         match step {
+            Step::Filter(_) if step.searches() => needs.columns = Columns::All,
             Step::Filter(condition) => condition.each_name(&mut |name| needs.columns.add(name)),
-            Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_) => {}
+            Step::Json | Step::Logfmt(_) | Step::Regexp(_) | Step::Pattern(_) | Step::Parse(_) => {}
             // Here collisions depend on the raw key, which could be sanitised to any label.
             Step::Unpack => needs.columns = Columns::All,
             Step::JsonPaths(paths) => paths.iter().for_each(|(name, _)| needs.columns.add(name)),

@@ -63,6 +63,7 @@ fn params() -> Params {
         profile: None,
         rewrites: Rewrites::ALL,
         partners: Vec::new(),
+        line_formats: Vec::new(),
     }
 }
 
@@ -106,7 +107,12 @@ fn line() -> impl Strategy<Value = String> {
         pairs.into_iter().map(pair).collect::<Vec<_>>().join(" ")
     });
     let plain = words(&["", "x1", "plain info", "{\"a\":\"x1\"", "GET p1 x1", "\u{1b}[31mx1\u{1b}[0m", "n=5 a=x1 b", "[1]", "5 p2"]);
-    prop_oneof![3 => json, 1 => nested, 2 => logfmt, 2 => plain.prop_map(str::to_owned)]
+    let formatted = words(&[
+        r#"::1 - x1 [1] "GET /%78%31?a=%78%31 HTTP/1.1" 200 5"#,
+        r#"E0115 10:00:00 1 a.go:1] "x1" a="/?a=%781""#,
+        r#"Jan 1 10:00:00 p1 app: n=5 {"a":["x1",5],"b":"x1"}"#,
+    ]);
+    prop_oneof![3 => json, 2 => formatted.prop_map(str::to_owned), 1 => nested, 2 => logfmt, 2 => plain.prop_map(str::to_owned)]
 }
 
 fn metadata() -> impl Strategy<Value = Vec<(&'static str, &'static str)>> {
@@ -149,7 +155,25 @@ fn rows() -> impl Strategy<Value = Rows> {
 }
 
 fn label_filter() -> impl Strategy<Value = String> {
-    let name = words(&["a", "a", "a", "a", "b", "n", "pod", "level", "detected_level", "a_extracted", "__error__", "trace", "app"]);
+    let name = words(&[
+        "a",
+        "a",
+        "a",
+        "a",
+        "b",
+        "n",
+        "pod",
+        "level",
+        "detected_level",
+        "a_extracted",
+        "__error__",
+        "trace",
+        "app",
+        "query_a",
+        "a_query_a",
+        "any(a)",
+        "any(level)",
+    ]);
     let test = words(&[
         "=\"x1\"",
         "=\"x1\"",
@@ -177,7 +201,8 @@ fn label_filter() -> impl Strategy<Value = String> {
         "=~\"info|error\"",
     ]);
     let one = (name, test).prop_map(|(name, test)| format!("{name}{test}"));
-    one.prop_recursive(2, 4, 2, |inner| {
+    let search = words(&["has(`x1`)", "not has(`x1`)", "has(`É`)", "has(`x1 y/2`)", "has(`inf*`)", "has(`y`)", "has(`error`)"]);
+    prop_oneof![4 => one, 1 => search.prop_map(str::to_owned)].prop_recursive(2, 4, 2, |inner| {
         (inner.clone(), words(&[" and ", " or ", ", "]), inner).prop_map(|(left, joint, right)| format!("({left}){joint}({right})"))
     })
 }
@@ -186,7 +211,7 @@ fn stages() -> impl Strategy<Value = String> {
     let stage = prop_oneof![
         4 => words(&[
             "| json", "| json", "| logfmt", "| logfmt", "| json a=\"a\", b=\"n\"", "| logfmt a, b=\"n\"", "| logfmt --strict", "| unpack",
-            "| pattern \"<m> <a> <b>\"", "| regexp \"(?P<a>[a-z]+1)\"", "| decolorize",
+            "| pattern \"<m> <a> <b>\"", "| regexp \"(?P<a>[a-z]+1)\"", "| decolorize", "| parse", "| parse", "| url a",
         ]).prop_map(str::to_owned),
         2 => words(&[
             "|= \"x1\"", "!= \"x1\"", "|~ \"x[0-9]\"", "|~ \"(?i)X1|info\"", "|> \"<_>x1<_>\"", "|= \"p1\" or \"p2\"", "|= \"\"",
@@ -195,8 +220,8 @@ fn stages() -> impl Strategy<Value = String> {
         ]).prop_map(str::to_owned),
         4 => label_filter().prop_map(|filter| format!("| {filter}")),
     ];
-    let parsed =
-        (words(&["| json", "| logfmt", "| json a=\"a\""]), label_filter()).prop_map(|(parser, filter)| format!("{parser} | {filter}"));
+    let parsed = (words(&["| json", "| logfmt", "| parse", "| parse", "| json a=\"a\""]), label_filter())
+        .prop_map(|(parser, filter)| format!("{parser} | {filter}"));
     prop::collection::vec(prop_oneof![2 => stage, 1 => parsed], 0..5).prop_map(|stages| stages.join(" "))
 }
 
@@ -285,7 +310,7 @@ fn similar_counts() -> impl Strategy<Value = Vec<String>> {
         || prop::option::weighted(0.3, label_filter()).prop_map(|filter| filter.map(|text| format!("| {text}")).unwrap_or_default());
     let line_filter = words(&["", "", "|= `x1`", "!= `p1`", "|~ `(?i)sk|é`", "|~ `(?i)X\\d`"]);
     let own = (line_filter, filter(), filter(), label_filter(), words(&["sum", "sum by (a_b)", "sum by (b, __error__)", "max"]));
-    let parser = words(&["| json", "| json", "| logfmt", "| unpack", "| json | line_format `a={{.b}} n={{.a}}` | logfmt", ""]);
+    let parser = words(&["| json", "| json", "| parse", "| logfmt", "| unpack", "| json | line_format `a={{.b}} n={{.a}}` | logfmt", ""]);
     let owns = prop_oneof![4 => 2usize..6, 1 => Just(40)].prop_flat_map({
         let own = own.boxed();
         move |count| prop::collection::vec(own.clone(), count)
@@ -393,8 +418,12 @@ impl Block<'_> {
             if fold { folded(line).contains(&folded(literal)) } else { memchr::memmem::find(line, literal).is_some() }
         };
         let has = |row: usize, name: &str, value: Option<&str>| {
-            let values =
-                self.all.columns.iter().filter(|column| **column.name() == *name).map(|column| column.value(self.all.column_offset + row));
+            let values = self
+                .all
+                .columns
+                .iter()
+                .filter(|column| name.is_empty() || **column.name() == *name)
+                .map(|column| column.value(self.all.column_offset + row));
             values.filter(|found| !found.is_empty()).any(|found| value.is_none_or(|value| found == value.as_bytes()))
         };
         probe.may_match(&mut |literal, fold| (0..self.all.len()).any(|row| holds(row, literal, fold)), &mut |name, value| {

@@ -171,6 +171,7 @@ fn lines_are_decompressed_only_where_a_row_can_match() {
         profile: None,
         rewrites: Rewrites::ALL,
         partners: Vec::new(),
+        line_formats: Vec::new(),
     };
     let Ok(Plan::Log(plan)) = skald_logql::plan::plan(&expr, &params) else { panic!("it is a log query") };
     let (caller, wanted) = (world.querier.caller(vec![tenant("t")], QueryTags::default()), Arc::new(plan));

@@ -136,3 +136,55 @@ async fn a_damaged_field_map_loses_no_row() {
     let lines = explained(&world, &count("| json")).await["measured"]["lines"].take();
     assert_eq!((&lines["by_row"], &lines["passed"]), (&json!(ROWS), &json!(ROWS)));
 }
+
+#[tokio::test]
+async fn parse_and_has_count_every_format_on_columns() {
+    for line in [
+        r#"{"id":"ID","verb":"get","status":STATUS,"from":"ann@example.com"}"#,
+        "id=ID verb=get status=STATUS from=ann@example.com",
+        r#"10.0.0.ROW - - [15/Jan/2026:10:00:00 +0000] "GET /ID?from=ann@example.com HTTP/1.1" STATUS 7 "-" "curl/8""#,
+        r#"I0115 10:00:00.ROW 1 httplog.go:134] "HTTP" verb="GET" id="ID" status=STATUS"#,
+        "Jan 15 10:00:00 web sshd[ROW]: Failed password for ID from 10.0.0.1 port STATUS ssh2",
+    ] {
+        let world = stored(|_| line.into(), FormatVersion::V5);
+        for stages in [
+            "status >= 500",
+            "path!=`` or result!=`` or query_from!=``",
+            "has(`get`)",
+            "not has(`ge`)",
+            "has(`600`) or has(`ann@example.com`)",
+        ] {
+            check(&world, &count(&format!("| parse | {stages}")), 0).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn parse_and_has_skip_blocks() {
+    let id = |row: u64| format!("{:032x}", xxhash_rust::xxh3::xxh3_128(&row.to_le_bytes()));
+    let (json, access) =
+        (r#"{"id":"ID","level":"NAME","took":ROW}"#, r#"::1 - NAME [1/Jan/2026:10:00:00 +0000] "GET /ID HTTP/1.1" 200 ROW"#);
+    let by_id = format!("has(`{}`)", id(590).to_uppercase());
+    for (line, is_pushed, filter) in [
+        (json, false, "level=`zebra@example.com`"),
+        (json, false, "took = 590"),
+        ("id=ID path=NAME took=ROW", false, "path=`zebra@example.com`"),
+        (access, false, "user=`zebra@example.com`"),
+        (access, false, "has(`Zebra@example.com`)"),
+        (json, false, &by_id),
+        ("a line that is long enough to fill several blocks", true, &by_id),
+    ] {
+        let mut rows = RowsBuilder::default();
+        for row in 0..ROWS {
+            let line = line.replace("NAME", if row == 590 { "zebra@example.com" } else { "ann@example.com" });
+            rows.push(Timestamp(1 + row as i64), line.replace("ID", &id(row)).replace("ROW", &row.to_string()).as_bytes());
+            // Derived metadata is not searched.
+            rows.set_metadata("trace", id(if is_pushed { row } else { 590 }).as_bytes(), !is_pushed);
+        }
+        let options = WriterOptions { block_bytes: 8000, ..WriterOptions::quick(FormatVersion::V5) };
+        let world = world(&[(labels(&[("app", "a")]), rows.finish())], Some(options));
+        let lines = explained(&world, &count(&format!("| parse | {filter}"))).await["measured"]["lines"].take();
+        let read: u64 = ["by_column", "by_row"].iter().map(|path| lines[path].as_u64().expect("a number")).sum();
+        assert!(lines["passed"] == 1 && read < ROWS / 3, "{filter}: {lines}");
+    }
+}

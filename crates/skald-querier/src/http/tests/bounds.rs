@@ -124,7 +124,7 @@ async fn what_the_server_writes_for_itself_is_shown_to_drilldown_alone() {
 
 #[tokio::test]
 async fn too_many_series_are_an_error_and_for_drilldown_a_part() {
-    let world = filled(Limits { max_query_series: 1, ..Limits::default() }, Config::default()).await;
+    let world = filled(Limits { max_query_series: Some(1), ..Limits::default() }, Config::default()).await;
     let query = r#"count_over_time({app=~"a|b"}[1m])"#;
     let (status, text) = range(&world, query, &[]).await;
     assert!(status == 400 && text.starts_with("maximum number of series (1) reached for a single query; consider"), "{text}");

@@ -322,7 +322,7 @@ fn limits_on_bytes_and_series_count_only_allowed_streams() {
     for (limits, status) in [
         (Limits { max_query_bytes_read: ByteSize(100), ..Limits::default() }, 400),
         (Limits { max_query_bytes_read: ByteSize(400), ..Limits::default() }, 200),
-        (Limits { max_query_series: 1, ..Limits::default() }, 200),
+        (Limits { max_query_series: Some(1), ..Limits::default() }, 200),
     ] {
         let refusal = |kept, policies| {
             let replied = ask(&two_teams(kept, limits.clone()), "/loki/api/v1/query", "query=rate({app=`x`} |= `k` [3d])", "t", policies);

@@ -49,16 +49,15 @@ pub(super) fn count(
     reader: &mut LineFields,
     tally: &mut Tally,
 ) -> Result<u64, FormatError> {
-    let may_have_fields = frame.texts_with(*b"={")?;
     let (mut harvest, mut shapes) = (Harvest::default(), FxHashMap::default());
     runs.sort_unstable_by_key(|run| run.first_row);
     for run in runs {
-        let Some(metadata) = metadata(run) else { continue };
+        let Some(metadata) = metadata(run).filter(|_| !reader.has_own_format(run.batch.labels)) else { continue };
         let (mut routes, first) = (FxHashMap::default(), harvest.rows.len());
         *run.wanted = run.wanted.filter(run.batch.len(), |row| {
             let shape = frame.row_shapes()[run.first_row + row];
             let route = *routes.entry(shape).or_insert_with(|| {
-                let slots = shapes.entry(shape).or_insert_with(|| slots(frame, shape, may_have_fields[usize::from(shape)], reader));
+                let slots = shapes.entry(shape).or_insert_with(|| slots(frame, shape, reader));
                 harvest.route(slots.as_ref()?, run.batch.labels, &metadata, tally)
             });
             harvest.rows.extend(route.map(|route| ((run.first_row + row) as u32, route)));
@@ -71,8 +70,8 @@ pub(super) fn count(
 }
 
 /// The fields of a shape. `None` if only its lines can tell.
-fn slots(frame: &ColumnarFrame<'_>, shape: u16, may_have_fields: bool, reader: &mut LineFields) -> Option<Vec<Slot>> {
-    let Some(outline) = frame.outline(shape) else { return (!may_have_fields).then(Vec::new) };
+fn slots(frame: &ColumnarFrame<'_>, shape: u16, reader: &mut LineFields) -> Option<Vec<Slot>> {
+    let Some(outline) = frame.outline(shape) else { return (!LineFields::may_be_in(&frame.shape_text(shape))).then(Vec::new) };
     let parser = if outline.syntax == Syntax::Json { FieldParser::Json } else { FieldParser::Logfmt };
     let mut slots = Vec::new();
     reader.of_line(&outline.line, |_, name, number| {

@@ -1,7 +1,7 @@
 //! The operator of facets.
 
 use super::columns;
-use super::tally::Tally;
+use super::tally::{Origin, Tally};
 use crate::evaluate::operator::{FrameRun, Operator};
 use crate::queries::querier::Querier;
 use crate::queries::scan::Scanned;
@@ -11,8 +11,8 @@ use crate::request::error::QueryError;
 use crate::request::work::Work;
 use async_trait::async_trait;
 use skald_block::{ColumnarFrame, FormatError};
-use skald_logql::exec::{Batch, EvalError, LineFields, Scratch, Selection, Stats};
-use skald_logql::plan::{Direction, LogPlan};
+use skald_logql::exec::{Batch, EvalError, LineFields, LineFormat, OwnFormats, Scratch, Selection, Stats};
+use skald_logql::plan::{Direction, LogPlan, own_formats};
 use skald_model::{TimeRange, Timestamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -24,6 +24,7 @@ const BUDGET_SHARE: usize = 2;
 pub(crate) struct FacetsJob {
     plan: Arc<LogPlan>,
     names: Arc<[String]>,
+    formats: OwnFormats,
     /// Of one tally.
     bytes_max: usize,
 }
@@ -36,10 +37,16 @@ pub(crate) struct Counting {
 }
 
 impl FacetsJob {
-    pub(crate) fn new(plan: Arc<LogPlan>, names: Arc<[String]>, work: &Work) -> Self {
+    pub(crate) async fn new(plan: Arc<LogPlan>, formats: Vec<LineFormat>, names: Arc<[String]>, work: &Work) -> Result<Self, QueryError> {
+        let steps = if formats.is_empty() { 0 } else { usize::MAX };
+        let formats = work.steps(steps, move || Ok(own_formats(&formats)?)).await?;
         // One for each thread, and the one into which they are merged.
         let bytes_max = usize::try_from(work.budget().limit()).unwrap_or(usize::MAX) / BUDGET_SHARE / (work.pool().threads() + 1);
-        FacetsJob { plan, names, bytes_max }
+        Ok(FacetsJob { plan, names, formats, bytes_max })
+    }
+
+    fn counting(&self, tally: Tally) -> Counting {
+        Counting { plan: self.plan.clone(), tally, reader: LineFields::new(self.formats.clone()), scratch: Scratch::default() }
     }
 }
 
@@ -56,7 +63,7 @@ impl Job for FacetsJob {
     }
 
     fn empty(&self) -> Counting {
-        Counting::new(self.plan.clone(), Tally::new(&self.names, self.bytes_max))
+        self.counting(Tally::new(&self.names, self.bytes_max))
     }
 
     async fn read(&self, querier: &Querier, caller: &Caller, share: &Share) -> Result<Scanned<Counting>, QueryError> {
@@ -70,15 +77,11 @@ impl Job for FacetsJob {
     }
 
     fn decode(&self, bytes: &[u8]) -> Option<Counting> {
-        Some(Counting::new(self.plan.clone(), sharing::decode(bytes)?))
+        Some(self.counting(sharing::decode(bytes)?))
     }
 }
 
 impl Counting {
-    pub(super) fn new(plan: Arc<LogPlan>, tally: Tally) -> Self {
-        Counting { plan, tally, reader: LineFields::default(), scratch: Scratch::default() }
-    }
-
     fn in_range(&self, batch: &Batch<'_>, selection: &Selection) -> Selection {
         let range = self.plan.range();
         selection.filter(batch.len(), |row| range.contains(Timestamp(batch.timestamps[row])))
@@ -94,7 +97,7 @@ impl Operator for Counting {
         Ok(plan.pipeline().run(batch, &selection, Direction::Forward, scratch, &mut |entry| {
             tally.total += 1;
             // The line comes first, because what a parser finds takes the place of a label with that name.
-            reader.of_entry(entry, |parser, name, value| tally.add_once(name, parser.into(), value));
+            reader.of_entry(entry, |parser, name, value| tally.add_once(name, parser.map_or(Origin::Text, Origin::from), value));
             entry.labels.for_each(|name, value, category| tally.add_once(name, category.into(), value));
             ControlFlow::Continue(())
         }))

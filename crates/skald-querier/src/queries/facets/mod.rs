@@ -76,7 +76,7 @@ impl Querier {
     async fn tally(&self, caller: &Caller, text: &str, params: &PlanParams, names: Arc<[String]>) -> Result<Tallied, QueryError> {
         let Plan::Log(plan) = self.plan(caller, text, params).await? else { return Err(LOG_ONLY) };
         let work = caller.work();
-        let job = FacetsJob::new(Arc::new(plan), names, work);
+        let job = FacetsJob::new(Arc::new(plan), params.line_formats.clone(), names, work).await?;
         let query = QueryText { text: text.to_owned(), params: params.clone() };
         let read = || async {
             work.give_back();

@@ -20,6 +20,8 @@ const OUTSTANDING_SHARE: u64 = 1000;
 pub(super) enum Origin {
     Json,
     Logfmt,
+    /// Only `parse` finds it.
+    Text,
     Parsed,
     Metadata,
     Label,
@@ -61,12 +63,13 @@ pub(crate) struct Tally {
 }
 
 impl Origin {
-    const ALL: [Origin; 5] = [Origin::Json, Origin::Logfmt, Origin::Parsed, Origin::Metadata, Origin::Label];
+    const ALL: [Origin; 6] = [Origin::Json, Origin::Logfmt, Origin::Text, Origin::Parsed, Origin::Metadata, Origin::Label];
 
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Origin::Json => "json",
             Origin::Logfmt => "logfmt",
+            Origin::Text => "text",
             Origin::Parsed => "parsed",
             Origin::Metadata => "metadata",
             Origin::Label => "label",

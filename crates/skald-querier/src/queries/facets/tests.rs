@@ -89,6 +89,7 @@ fn columns_text_and_memory_agree() {
             ("", "start=10&end=100"),
             ("", "field=n&field=a_b&field=n_extracted"),
             ("| json | n != `200`", ""),
+            ("| parse | n != `200` or has(`ok`)", ""),
             ("!= `ok` | json | logfmt | drop __error__, __error_details__ | a != `404`", ""),
         ] {
             let ask = |world| facets(world, &format!("{ALL} {stages}"), &format!("values=1000&max_fields=1000&{more}"));
@@ -116,7 +117,17 @@ fn a_filter_on_a_value_selects_as_many_lines_as_it_counts() {
             if (is_logfmt && is_mixed) || value["value"].to_string().contains('\u{fffd}') {
                 continue;
             }
-            let query = format!("{ALL} | {} | {name}={}", if is_logfmt { "logfmt" } else { "json" }, value["value"]);
+            let query = format!(
+                "{ALL} | {} | {name}={}",
+                if has("text") {
+                    "parse"
+                } else if is_logfmt {
+                    "logfmt"
+                } else {
+                    "json"
+                },
+                value["value"]
+            );
             let streams = get(&world, "/loki/api/v1/query_range", &query, "limit=1000")["result"].take();
             let lines: usize = items(&streams).iter().map(|stream| items(&stream["values"]).len()).sum();
             assert_eq!(value["count"], lines, "seed {seed}: {query}");
@@ -165,6 +176,7 @@ fn only_rows_whose_names_are_in_doubt_are_read_as_lines() {
         (r#"took=ROWms msg="it is \"done\"""#, "app", 200),
         ("request ROW is done", "trace", 200),
         ("request is done, id=ROW", "trace", 0),
+        (r#"::1 - - [ROW] "GET /" 200 3"#, "trace", 0),
         ("id=ROW id=2", "trace", 0),
         ("id=ROW trace=2", "trace", 0),
     ] {

@@ -128,7 +128,8 @@ impl Querier {
             return Err(LOG_ONLY);
         }
         let buckets = Buckets::new(start, whole_seconds(request.step.max(STEP_MIN)));
-        let params = PlanParams { direction: Direction::Forward, now: self.now(), ..PlanParams::over(start, request.end) };
+        let line_formats = limits.line_formats.clone();
+        let params = PlanParams { direction: Direction::Forward, now: self.now(), line_formats, ..PlanParams::over(start, request.end) };
         let query = QueryText { text: request.text, params };
         let (started, mut read) = (self.monotonic(), Read::default());
         let found = self.in_turn(caller, self.mine(caller, &query, buckets, request.shown, &mut read)).await?;

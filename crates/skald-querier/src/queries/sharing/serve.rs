@@ -72,6 +72,7 @@ impl Querier {
 
     async fn evaluate_task(&self, caller: &Caller, query: QueryText, task: Task, share: &Share) -> Result<EvaluatedShare, Failure> {
         let _partners = caller.work().budget().hold(query.partner_bytes() as u64)?;
+        let formats = query.params.line_formats.clone();
         let plan = match task {
             Task::Subquery(number) => {
                 return self.evaluate_job(caller, SubqueryJob::plan(query, number, caller.work()).await?, share).await;
@@ -88,7 +89,8 @@ impl Querier {
             (Task::BestEntries, Plan::Arranged(plan)) => self.evaluate_job(caller, BestEntriesJob(Arc::new(plan)), share).await,
             (Task::Page(request), Plan::Log(plan)) => self.evaluate_job(caller, PageJob { plan: Arc::new(plan), request }, share).await,
             (Task::Facets(names), Plan::Log(plan)) => {
-                self.evaluate_job(caller, FacetsJob::new(Arc::new(plan), names.into(), caller.work()), share).await
+                let job = FacetsJob::new(Arc::new(plan), formats, names.into(), caller.work()).await?;
+                self.evaluate_job(caller, job, share).await
             }
             (Task::Patterns(PatternsPass::Sample { reads_all }), Plan::Log(plan)) => {
                 self.evaluate_job(caller, SampleJob { plan: Arc::new(plan), reads_all }, share).await

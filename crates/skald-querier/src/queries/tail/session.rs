@@ -114,7 +114,7 @@ impl Querier {
         let start = checks::lookback(request.start, end, limits, now)?;
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
         // Include entries slightly in the future: once acknowledged, they will not arrive on the live stream.
-        let params = PlanParams { limit, now, ..PlanParams::over(start, Timestamp::MAX) };
+        let params = PlanParams { limit, now, line_formats: limits.line_formats.clone(), ..PlanParams::over(start, Timestamp::MAX) };
         let params = self.read_joins(caller, &request.text, params).await?.params;
         let expr = request.expr.clone();
         match caller.work().on_pool(move || Ok(plan(&expr, &params)?)).await? {

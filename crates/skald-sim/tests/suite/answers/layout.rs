@@ -111,7 +111,7 @@ pub fn stored_for(tenants: &[&str], data: &Data, seed: u64) -> (World, Node) {
 /// A world whose limits are not in the way of any entry or series.
 fn roomy(seed: u64) -> World {
     let mut world = World::new(seed);
-    world.limits.max_query_series = 1_000_000;
+    world.limits.max_query_series = Some(1_000_000);
     world.limits.out_of_order_time_window = Duration::from_secs(10 * 86_400);
     world
 }

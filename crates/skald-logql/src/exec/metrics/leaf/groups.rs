@@ -186,7 +186,7 @@ impl LeafState {
                 scratch.row.set_found(name, text);
             }
         }
-        let entry = Origin { line: &[], timestamp: 0, bounds: groups.batch.bounds };
+        let entry = Origin::empty(0, groups.batch.bounds);
         for (at, step) in pipeline.steps().iter().enumerate().skip(pipeline.vector_plan().steps) {
             entry.bounds.check(0)?;
             if !pipeline.run_step(step, entry, scratch) {

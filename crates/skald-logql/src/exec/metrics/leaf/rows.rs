@@ -63,7 +63,7 @@ impl LeafState {
         let (mut cursor, mut matched) = (SpanCursor::new(&windows), 0);
         self.scratch.row.begin(batch.labels);
         for row in selected.iter(batch.len()) {
-            let entry = Origin { line: batch.line(row), timestamp: batch.timestamps[row], bounds: batch.bounds };
+            let entry = Origin::of(batch, row);
             let span = cursor.span(entry.timestamp);
             if span.is_empty() {
                 continue;

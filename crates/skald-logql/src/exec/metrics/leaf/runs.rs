@@ -66,7 +66,7 @@ impl LeafState {
 
     /// Passes the entry in `scratch`, which stands for `rows` rows, through the stages.
     fn add_synthetic(&mut self, leaf: &RangeLeaf, timestamp: i64, span: Span, rows: u64, bytes: u64) -> Result<(), EvalError> {
-        if leaf.pipeline.run_steps(0, Origin { line: b"", timestamp, bounds: &Unbounded }, &mut self.scratch) && !self.fail(timestamp) {
+        if leaf.pipeline.run_steps(0, Origin::empty(timestamp, &Unbounded), &mut self.scratch) && !self.fail(timestamp) {
             let series = self.current_series()?;
             self.add(series, span, rows, bytes);
         }
