@@ -2,19 +2,19 @@
 
 use super::*;
 
-/// Each `#` becomes a number.
+/// Each `#` becomes a number, and `$` a long counter, which makes columns smaller than text.
 #[rustfmt::skip]
 const LINES: &[&str] = &[
-    r#"10.0.0.# - ann [1/Jan/2026:10:00:# +0000] "GET /a%62/#?q=b+%3#&n=# HTTP/1.1" # - "https://Ex.COM/#?a" "a \x22b\x22 #""#,
-    r#"shop:80 ::# - - [1/Jan/2026:10:00:# -0500] "POST /ab HTTP/1.1" # # "-" "-" # 0.# [a-#] [] 10.0.0.#:80, b"#,
-    r#"localhost - - [1/Jan/2026:10:00:00 +0000] "\x#" 400 # "-" "curl/#" # "a@b" "http://b:#" #ms"#,
-    r##"[2026-01-15T10:00:#Z] "PUT /ab?q=# HTTP/2" # - # # # - "10.0.0.1, 10.0.0.#" "curl" "#" "shop" "-""##,
-    r##"E0115 10:00:00.#   # run.go:#] "no \"#\"" user="ann" status=#"##,
-    r#"I0# 10:00:00.# # run.go:7] slow level=x# n=#"#,
-    "Jan  5 10:00:# web-# sshd[#]: Failed password for invalid user n=# from 10.0.0.# port # ssh2",
-    "2026-01-15T10:00:#+01:00 web sshd-session[#]: Accepted publickey for u# from ::# port # ssh2: ID a from b port #",
-    "2026-01-15T10:00:#Z web k3s: ready n=#",
-    "Feb 15 10:00:00 web kernel: user=ann msg=#",
+    r#"10.0.0.# - ann [1/Jan/2026:$:# +0000] "GET /a%62/#?q=b+%3#&n=# HTTP/1.1" # - "https://Ex.COM/#?a" "a \x22b\x22 #""#,
+    r#"shop:80 ::# - - [1/Jan/2026:$:# -0500] "POST /ab HTTP/1.1" # # "-" "-" # 0.# [a-#] [] 10.0.0.#:80, b"#,
+    r#"localhost - - [1/Jan/2026:$:00 +0000] "\x#" 400 # "-" "curl/#" # "a@b" "http://b:#" #ms"#,
+    r##"[2026-01-15T$:#Z] "PUT /ab?q=# HTTP/2" # - # # # - "10.0.0.1, 10.0.0.#" "curl" "#" "shop" "-""##,
+    r##"E0115 $:00.#   # run.go:#] "no \"#\"" user="ann" status=#"##,
+    r#"I0# $:00.# # run.go:7] slow level=x# n=#"#,
+    "Jan  5 $:# web-# sshd[#]: Failed password for invalid user n=# from 10.0.0.# port # ssh2",
+    "2026-01-15T$:#+01:00 web sshd-session[#]: Accepted publickey for u# from ::# port # ssh2: ID a from b port #",
+    "2026-01-15T$:#Z web k3s: ready n=#",
+    "Feb 15 $:00 web kernel: user=ann msg=#",
     r#"INFO n=# {"user":"u#","status":#}"#,
     r#"{"user":"u#","status":#,"level":"error","path":"\/ab"}"#,
     "user=u# status=# result=failed",
@@ -42,14 +42,22 @@ fn pick(all: &[&'static str], random: &SeededRandom) -> &'static str {
 fn worlds(shapes: &[String], random: &SeededRandom) -> [World; 3] {
     let numbers = [9, 600][random.below(2) as usize];
     let line = |row: usize| {
-        let parts = shapes[row * shapes.len() / 120].split('#').map(str::to_owned);
+        let counter = (100_000_000_000 + row * 7_919_131_357).to_string();
+        let shape = shapes[row * shapes.len() / 120].replace('$', &counter);
+        let parts = shape.split('#').map(str::to_owned);
         parts.reduce(|line, more| format!("{line}{}{more}", random.below(numbers))).unwrap_or_default()
     };
     let streams = [(labels(&[("app", "a")]), rows(&Vec::from_iter((0..120).map(line)), None))];
-    let options = WriterOptions { block_bytes: 2000 << (4 * random.below(2)), columnar: true, ..WriterOptions::quick(FormatVersion::V5) };
+    let options =
+        WriterOptions { block_bytes: [4000, 1 << 20][random.below(2) as usize], columnar: true, ..WriterOptions::quick(FormatVersion::V5) };
     let [mut plain, memory, columns] = [None, None, Some(options)].map(|options| world(&streams, options));
     plain.querier = plain.querier.with_rewrites(Rewrites::NONE);
     [plain, memory, columns]
+}
+
+async fn has_columns(world: &World) -> bool {
+    let object = world.catalog.tables(&tenant("fake"), TimeRange::ALL).await[0].objects[0].clone();
+    world.catalog.streams_of(&object, &InlinePool).await.expect("it is there").0.blocks[0].is_columnar()
 }
 
 async fn agreed([plain, others @ ..]: &[World; 3], by: &str, stages: &str, shapes: &[String]) -> Value {
@@ -64,6 +72,7 @@ async fn agreed([plain, others @ ..]: &[World; 3], by: &str, stages: &str, shape
 #[tokio::test]
 async fn fields_of_any_format_are_the_same_from_shapes_and_no_filter_loses_them() {
     let mut found = std::collections::BTreeSet::new();
+    let mut layouts = [0, 0];
     for seed in 0..u64::from(skald_testkit::property(20).cases) {
         let random = SeededRandom::new(seed);
         let shape = |_| {
@@ -76,6 +85,7 @@ async fn fields_of_any_format_are_the_same_from_shapes_and_no_filter_loses_them(
         };
         let shapes: Vec<String> = (0..=random.below(10)).map(shape).collect();
         let worlds = worlds(&shapes, &random);
+        layouts[usize::from(has_columns(&worlds[2]).await)] += 1;
         for name in FIELDS {
             let all = agreed(&worlds, name, "| parse", &shapes).await;
             let series = &all[random.below(all.as_array().expect("a vector").len() as u64) as usize];
@@ -84,24 +94,28 @@ async fn fields_of_any_format_are_the_same_from_shapes_and_no_filter_loses_them(
             found.insert(name);
         }
     }
+    assert!(layouts[0] < layouts[1], "text and columns: {layouts:?}");
     assert_eq!(found.len(), FIELDS.len(), "{found:?}");
 }
 
 #[tokio::test]
 async fn a_search_finds_the_same_in_shapes_and_values_and_no_filter_loses_it() {
     let (mut asked, mut with_results) = (0, 0);
+    let mut layouts = [0, 0];
     for seed in 0..u64::from(skald_testkit::property(24).cases) {
         let random = SeededRandom::new(seed);
         let shape = |_| {
             let text: String = (0..=random.below(6)).map(|_| pick(BITS, &random)).collect();
-            pick(&["%", "said %", "said \"%\"", r#"{"a":"%","n":#}"#, "a=% b=\"%\""], &random).replace('%', &text)
+            pick(&["% $", "$ said %", "$ said \"%\"", r#"{"a":"%","n":$}"#, "n=$ a=% b=\"%\""], &random).replace('%', &text)
         };
         let shapes: Vec<String> = (0..=random.below(15)).map(shape).collect();
         let worlds = worlds(&shapes, &random);
+        layouts[usize::from(has_columns(&worlds[2]).await)] += 1;
         for text in TEXTS {
             asked += 1;
             with_results += usize::from(agreed(&worlds, "app", &format!("| has(`{text}`)"), &shapes).await != json!([]));
         }
     }
+    assert!(layouts[0] < layouts[1], "text and columns: {layouts:?}");
     assert!(8 * with_results > asked, "{with_results} of {asked} queries found something");
 }
