@@ -52,7 +52,7 @@ pub use guessing::while_guessing;
 pub use interrupt::catch_interrupt;
 pub use ports::free_port;
 pub use process::{ThreadTimes, cpu_seconds, memory_mib};
-pub use python::{python, python_with};
+pub use python::{duckdb, python, python_with};
 pub use server::{Server, until};
 pub use signal::signal;
 pub use tail::{Forwarder, Frame, Tail, Tailed, tailed};

@@ -18,3 +18,11 @@ pub fn python_with(installer: &str, script: &str) -> Command {
     command.arg(here.join("python").join(script)).env("PYTHONPATH", String::from_utf8_lossy(&output.stdout).trim());
     command
 }
+
+/// The rows that DuckDB gives for each statement, in `folder`.
+#[track_caller]
+pub fn duckdb(folder: &Path, statements: &[String]) -> Vec<Vec<serde_json::Value>> {
+    let output = python_with("table-readers.sh", "query_export.py").args(statements).current_dir(folder).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice(&output.stdout).unwrap()
+}

@@ -26,6 +26,7 @@ mod fleet;
 mod golden;
 mod grafana;
 mod import;
+mod joins;
 mod loghub;
 mod lookup_tables;
 mod manual;

@@ -1,11 +1,12 @@
-//! Runs the examples of `docs/logql.md` on its sample lines.
+//! Runs the examples of `docs/logql.md` and `docs/recipes.md` on their sample lines.
 //!
 //! An example is a paragraph of a `logql` block, with its results after `#>`, or a row of a table whose last column is `result`.
 
 use super::read;
-use integration_tests::{GENEROUS, Server};
+use integration_tests::{GENEROUS, Server, duckdb};
 use regex::Regex;
 use serde_json::{Value, json};
+use std::process::Command;
 
 const PAGE: &str = "docs/logql.md";
 const TENANT: &str = "manual";
@@ -21,12 +22,37 @@ struct Example {
 
 #[test]
 fn the_examples_give_the_results_that_the_page_shows() {
-    let page = read(PAGE);
-    let examples = examples(&page);
-    assert!(examples.len() >= 130, "only {} examples", examples.len());
+    check_examples(&read(PAGE), 130);
+}
+
+#[test]
+fn the_recipes_give_the_results_that_the_page_shows() {
+    let page = read("docs/recipes.md");
+    let server = check_examples(&page, 15);
+    let (statement, want) = blocks(&page, "sql")[0].split_once("\n--> ").unwrap();
+    let found = duckdb(server.path(), &[statement.to_owned()]);
+    assert_eq!(Vec::from_iter(found[0].iter().map(Value::to_string)).join("\n--> "), want);
+}
+
+/// Runs the shell blocks of a page in the server's folder.
+fn run_commands(server: &Server, page: &str) {
+    let programs = integration_tests::skald_binary().parent().unwrap().to_owned();
+    for commands in blocks(page, "sh") {
+        let mut shell = Command::new("bash");
+        shell.args(["-ec", commands]).current_dir(server.path());
+        shell.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+        let output = shell.env("LOKI_ADDR", server.address()).env("LOKI_ORG_ID", TENANT).output().unwrap();
+        assert!(output.status.success(), "{commands}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+fn check_examples(page: &str, examples_min: usize) -> Server {
+    let examples = examples(page);
+    assert!(examples.len() >= examples_min, "only {} examples", examples.len());
     let limits = "  discover_log_levels: false\n  discover_service_name: []\n";
     let server = Server::start(&format!("auth_enabled: true\n{GENEROUS}{limits}"));
-    server.push(TENANT, &sample_push(&page).to_string());
+    server.push(TENANT, &sample_push(page).to_string());
+    run_commands(&server, page);
     let check = |when: &str| {
         for example in &examples {
             assert_eq!(run(&server, example), example.results, "{} {when}", example.query);
@@ -35,6 +61,7 @@ fn the_examples_give_the_results_that_the_page_shows() {
     check("in memory");
     server.flush();
     check("flushed");
+    server
 }
 
 #[test]

@@ -26,6 +26,8 @@ const ALL_TICKS: (i64, i64) = (-9, 720);
 
 const RANGE: &str = "/loki/api/v1/query_range";
 const SCAN: Question = (RANGE, "sum by (kind) (count_over_time({app=~`.+`} | logfmt [3m]))", "");
+const JOIN: Question =
+    (RANGE, "sum by (m) (count_over_time({app=`0`} | logfmt | join ({app=~`.+`} | logfmt) on (kind) before 1m take (m=n) [3m]))", "");
 /// Each of these reads all entries.
 const SHARED: [Question; 11] = [
     SCAN,
@@ -40,7 +42,11 @@ const SHARED: [Question; 11] = [
     ("/skald/api/v1/facets", "{app=~`.+`}", ""),
     ("/loki/api/v1/patterns", "{app=~`.+`}", "min_lines=1"),
 ];
-const OTHERS: [Question; 6] = [
+const OTHERS: [Question; 10] = [
+    JOIN,
+    ("/loki/api/v1/export", "{app=`0`} | logfmt | join not ({app=`1`} | logfmt) on (kind) after 1m", ""),
+    ("/skald/api/v1/facets", "{app=`0`} | logfmt | join ({app=`1`} | logfmt) on (kind) count partners", ""),
+    ("/loki/api/v1/patterns", "{app=`0`} | logfmt | join ({app=`1`} | logfmt | join ({app=`0`} | logfmt) on (n)) on (n)", "min_lines=1"),
     (RANGE, "{app=~`.+`}", "limit=40"),
     (RANGE, "{app=~`.+`}", "limit=40&direction=forward&cursor=start"),
     (RANGE, "{app=`0`} |= `kind=2`", "limit=9&direction=forward"),
@@ -131,6 +137,15 @@ fn each_of_three_queriers_reads_a_third_for_every_kind_of_query() {
         assert_eq!(worlds.each_ref().map(|world| objects_read(world).len()), [4; 3], "{question:?}");
         assert_eq!(found, ask(&worlds[0].querier, question, ALL_TICKS), "{question:?}");
     }
+}
+
+#[test]
+fn a_subquery_and_the_query_around_it_are_both_shared() {
+    let worlds = [0; 3].map(merged_world);
+    let querier = beside(&worlds[0].querier, [worlds[1].querier.clone(), worlds[2].querier.clone()]);
+    let found = ask(&querier, JOIN, ALL_TICKS);
+    assert_eq!(worlds.each_ref().map(|world| objects_read(world).len()), [4; 3], "{found:?}");
+    assert_eq!(found, ask(&worlds[0].querier, JOIN, ALL_TICKS));
 }
 
 #[test]
