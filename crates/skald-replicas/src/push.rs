@@ -1,8 +1,8 @@
 //! Pushes go to the members that own their streams, and are answered once the outcome is certain.
 
-use crate::Inner;
 use crate::members::Contact;
 use crate::votes::Votes;
+use crate::{Inner, Views};
 use futures::StreamExt;
 use futures::channel::mpsc;
 use rustc_hash::FxHashMap;
@@ -75,9 +75,10 @@ impl Inner {
             };
             let contact = self.members.contact(&member.address);
             let (answered, tenant) = (answered.clone(), tenant.clone());
+            let (views, id) = (self.views.clone(), member.id.clone());
             let call = async move {
                 let answer = match contact {
-                    Ok(contact) => contact.push(&tenant, batch).await,
+                    Ok(contact) => push_within_lease(&*views, &id, &contact, &tenant, batch).await,
                     Err(wrong) => Err(PushError::Unavailable(wrong)),
                 };
                 // The receiver is gone once the outcome is decided.
@@ -145,6 +146,24 @@ impl Inner {
         let rests = |place: &usize| self.members.contact(&view.members[*place].address).as_deref().is_ok_and(Contact::rests);
         let awake: Vec<usize> = owners.iter().copied().filter(|place| !rests(place)).collect();
         if awake.len() >= view.quorum() { awake } else { owners }
+    }
+}
+
+/// What an ingester has acknowledged is witnessed when its lease ends (ADR 0026). A later answer is not, and may be of a disk that has been
+/// restored since. So the push is repeated.
+async fn push_within_lease(
+    views: &dyn Views,
+    id: &str,
+    contact: &Contact,
+    tenant: &TenantId,
+    batch: PushBatch,
+) -> Result<Durability, PushError> {
+    loop {
+        let lease = views.lease_of(id);
+        let answer = contact.push(tenant, batch.clone()).await;
+        if matches!(answer, Err(PushError::Unavailable(_))) || views.lease_of(id) == lease {
+            return answer;
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use skald_config::Limits;
 use skald_model::seam::Clock;
 use skald_model::{DiskId, StreamRows, TenantId, Timestamp};
+use skald_ring::records::Lease;
 use skald_ring::{Member, MemberState, View, tokens_for};
 use skald_rpc::{
     Durability, Ingester, PushBatch, PushError, ReadFailure, SelectError, SelectRequest, Selected, TailError, TailRequest, TailStream,
@@ -37,7 +38,7 @@ pub(crate) struct Cluster {
 /// An ingester controlled by the test.
 pub(crate) struct Node {
     pub(crate) inner: FakeIngester,
-    mood: Mutex<Mood>,
+    pub(crate) mood: Mutex<Mood>,
     disk: Mutex<DiskId>,
     /// Sees each query, and may change its answer.
     pub(crate) on_select: Mutex<Box<dyn FnMut(&SelectRequest, &mut Selected) -> Result<(), SelectError> + Send>>,
@@ -58,6 +59,7 @@ pub(crate) struct FixedRing {
     view: watch::Sender<Arc<View>>,
     /// A view in etcd that this process has not seen yet.
     newer: Mutex<Option<Arc<View>>>,
+    pub(crate) lease_of: Mutex<Box<dyn FnMut(&str) -> Option<Lease> + Send>>,
 }
 
 #[async_trait]
@@ -80,6 +82,10 @@ impl Views for FixedRing {
     async fn allows(&self, _number: u64, disks: &[DiskId]) -> bool {
         let view = self.view();
         disks.iter().all(|disk| view.has_disk(*disk))
+    }
+
+    fn lease_of(&self, id: &str) -> Option<Lease> {
+        self.lease_of.lock()(id)
     }
 }
 
@@ -128,7 +134,11 @@ impl Cluster {
     pub(crate) fn new(count: usize) -> Self {
         let world = SimWorld::new(1);
         let nodes: Vec<Arc<Node>> = (0..count + 2).map(|number| Arc::new(Node::new(number as u128 + 1))).collect();
-        let ring = Arc::new(FixedRing { view: watch::channel(Arc::new(View::new(1, 3, members(count)))).0, newer: Mutex::default() });
+        let ring = Arc::new(FixedRing {
+            view: watch::channel(Arc::new(View::new(1, 3, members(count)))).0,
+            newer: Mutex::default(),
+            lease_of: Mutex::new(Box::new(|_| None)),
+        });
         let by_address: HashMap<String, Arc<Node>> =
             nodes.iter().enumerate().map(|(number, node)| (number.to_string(), node.clone())).collect();
         let numbers: Arc<ViewNumbers> = Arc::default();

@@ -1,6 +1,7 @@
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use skald_model::DiskId;
+use skald_ring::records::Lease;
 use skald_ring::{Ring, View};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,9 @@ pub trait Views: Send + Sync + 'static {
 
     /// Whether this process may accept a push routed to `disks` by view `number`.
     async fn allows(&self, number: u64, disks: &[DiskId]) -> bool;
+
+    /// The lease of the member with this id.
+    fn lease_of(&self, id: &str) -> Option<Lease>;
 }
 
 #[async_trait]
@@ -37,6 +41,10 @@ impl Views for Ring {
 
     async fn allows(&self, number: u64, disks: &[DiskId]) -> bool {
         Ring::allows(self, number, disks).await
+    }
+
+    fn lease_of(&self, id: &str) -> Option<Lease> {
+        Ring::lease_of(self, id)
     }
 }
 

@@ -13,6 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::watch;
 
 impl Ring {
+    /// An ingester's lease, as far as this process knows. Each of its runs has another.
+    pub fn lease_of(&self, id: &str) -> Option<Lease> {
+        self.look(|known| Some(known.holder(&Role::Ingester.record(id))?.lease))
+    }
+
     /// Bears witness until the result is ended, and a last time then. `heard` returns the marks that came since its last call.
     pub fn witness(&self, heard: impl Fn() -> Vec<LogMark> + Send + 'static) -> Announcement {
         let (running, mut end) = watch::channel(());

@@ -39,6 +39,23 @@ fn fewer_copies_than_a_quorum_are_an_error_that_says_that_a_retry_is_safe() {
 }
 
 #[test]
+fn an_answer_that_comes_after_its_ingester_has_lost_its_lease_counts_only_if_it_is_repeated() {
+    for (afterwards, want) in [(Mood::Fine, stored(2)), (Mood::Dead, None)] {
+        let cluster = Cluster::new(3);
+        cluster.set(0, Mood::Dead);
+        let node = cluster.nodes[1].clone();
+        *cluster.ring.lease_of.lock() = Box::new(move |id| {
+            let has_restarted = id == "ingester-1" && !node.inner.pushed().is_empty();
+            if has_restarted {
+                *node.mood.lock() = afterwards;
+            }
+            Some(skald_ring::records::Lease(has_restarted.into()))
+        });
+        assert_eq!(cluster.push(vec![stream("a", 1)]).ok(), want);
+    }
+}
+
+#[test]
 fn two_members_at_one_address_are_one_copy() {
     let cluster = Cluster::new(3);
     let mut all = members(3);
