@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// The result of a subquery, or a lookup table. Keys and records are lists of values, as [`put_values`] writes them.
+/// The result of a subquery, or a lookup table. Keys and records are lists of values, as `put_values` writes them.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Partners {
     /// The names of the values of a key.
