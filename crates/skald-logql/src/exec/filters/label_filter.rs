@@ -101,10 +101,19 @@ impl Condition {
 
     pub(crate) fn compile(filter: &LabelFilter) -> Result<Self, ConditionError> {
         let pair = |a: &LabelFilter, b: &LabelFilter| Ok((Box::new(Self::compile(a)?), Box::new(Self::compile(b)?)));
-        let one = |name: &String, test| Ok(Condition::One { name: name.clone(), test });
         match filter {
             LabelFilter::And(a, b) => pair(a, b).map(|(a, b)| Condition::And(a, b)),
             LabelFilter::Or(a, b) => pair(a, b).map(|(a, b)| Condition::Or(a, b)),
+            _ => Self::compile_one(filter),
+        }
+    }
+
+    /// Its large values stay out of the frames of the recursion.
+    #[inline(never)]
+    fn compile_one(filter: &LabelFilter) -> Result<Self, ConditionError> {
+        let one = |name: &String, test| Ok(Condition::One { name: name.clone(), test });
+        match filter {
+            LabelFilter::And(..) | LabelFilter::Or(..) => Self::compile(filter),
             LabelFilter::Any(comparison) => match Self::compile(comparison)? {
                 Condition::One { name, test } => Ok(Condition::Any { name, test }),
                 _ => unreachable!("the parser puts one comparison there"),
