@@ -5,7 +5,7 @@ use crate::ast::{LineFilter, LineOp, LineOperand};
 use crate::exec::batch::{Lines, Selection};
 use crate::exec::pattern;
 use crate::regex::{Piece, QueryScope, Simple, simplify};
-use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
+use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind, packed};
 use memchr::memmem;
 use regex::bytes::Regex;
 use skald_block::{ColumnarFrame, FilterQuery, Match};
@@ -13,6 +13,10 @@ use std::ops::Range;
 
 /// Prefilters shorter than this hit nearly every line and cost more than they save.
 const PREFILTER_LEN_MIN: usize = 2;
+
+/// So many literals of up to this length are searched with vector instructions, if the processor has them.
+const FEW_LITERALS: usize = 8;
+const FEW_LITERALS_LEN_MAX: usize = 64;
 
 /// Maximum cost of building a DFA for literal search.
 const DFA_STEPS_MAX: usize = 1 << 20;
@@ -66,6 +70,8 @@ impl EachTest {
 #[derive(Debug, Clone)]
 enum Searcher {
     One(Box<memmem::Finder<'static>>),
+    /// For these, an automaton would skip to bytes that are rare in prose, such as digits. Logs are full of them.
+    Few(packed::Searcher),
     Many(AhoCorasick),
     Folded(Regex),
 }
@@ -318,6 +324,11 @@ impl Searcher {
         if let [literal] = literals.as_slice() {
             return Searcher::One(Box::new(memmem::Finder::new(literal).into_owned()));
         }
+        let are_few = literals.len() <= FEW_LITERALS && literals.iter().all(|literal| literal.len() <= FEW_LITERALS_LEN_MAX);
+        if are_few && let Some(searcher) = packed::Searcher::new(&literals) {
+            QueryScope::measure(|| searcher.memory_usage());
+            return Searcher::Few(searcher);
+        }
         let built = AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).kind(Some(automaton_kind(&literals))).build(&literals);
         let automaton = built.expect("the literals of a query of bounded length fit an automaton");
         QueryScope::measure(|| automaton.memory_usage());
@@ -327,6 +338,7 @@ impl Searcher {
     fn find(&self, bytes: &[u8], at: usize) -> Option<Range<usize>> {
         match self {
             Searcher::One(finder) => finder.find(&bytes[at..]).map(|start| at + start..at + start + finder.needle().len()),
+            Searcher::Few(searcher) => searcher.find_in(bytes, (at..bytes.len()).into()).map(|hit| hit.range()),
             Searcher::Many(automaton) => automaton.find(aho_corasick::Input::new(bytes).span(at..bytes.len())).map(|hit| hit.range()),
             Searcher::Folded(regex) => regex.find_at(bytes, at).map(|hit| hit.range()),
         }

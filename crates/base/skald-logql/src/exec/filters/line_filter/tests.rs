@@ -131,12 +131,23 @@ fn naive(op: LineOp, operands: &[String], line: &str) -> bool {
 }
 
 #[test]
+fn few_literals_are_found_like_many_also_where_the_longer_crosses_the_end_of_a_line() {
+    let text: Vec<String> = (0..200).map(|number| format!("{}u{number}", "3".repeat(number % 40))).collect();
+    let ends: Vec<u32> = (1..=text.len()).map(|count| text[..count].concat().len() as u32).collect();
+    let bytes = text.concat().into_bytes();
+    let literals = ["u123", "u12", "u73", "0u"];
+    let test = LineTest::Literals(Searcher::literals(literals.iter().map(|literal| literal.as_bytes())));
+    let want: Vec<u32> = (0..200).filter(|row| literals.iter().any(|literal| text[*row as usize].contains(literal))).collect();
+    assert_eq!(test.matching(&Lines { bytes: &bytes, start: 0, ends: &ends }, &Selection::All), want);
+}
+
+#[test]
 fn literals_become_a_dfa_only_where_that_is_quickly_made() {
     let kind = |literals: &[&str]| match Searcher::literals(literals.iter().map(|literal| literal.as_bytes())) {
         Searcher::Many(automaton) => automaton.kind(),
         other => panic!("several literals: {other:?}"),
     };
-    assert_eq!(kind(&["error", "warn"]), AhoCorasickKind::DFA);
+    assert_eq!(kind(&["trace", "debug", "info", "notice", "warn", "error", "alert", "fatal", "panic"]), AhoCorasickKind::DFA);
     let long = "y".repeat(60_000);
     assert_eq!(kind(&["x", &long]), AhoCorasickKind::ContiguousNFA);
     let words: Vec<String> = (0..20_000).map(|at| format!("word{at}")).collect();
