@@ -40,6 +40,7 @@ struct Offered {
     /// In this round.
     bytes: u64,
     bytes_per_second: f64,
+    whole: f64,
     even_share: f64,
 }
 
@@ -52,6 +53,7 @@ impl RateShare {
         }
         let offered = tenants.entry(tenant.clone()).or_default();
         offered.bytes += bytes as u64;
+        offered.whole = whole;
         offered.even_share = whole / (others.len() + 1) as f64;
         let demand =
             |other: &Option<TenantDemands>| other.as_ref().map_or(whole, |known| known.get(tenant.as_str()).copied().unwrap_or(0.0));
@@ -63,7 +65,8 @@ impl RateShare {
         let tenants = &mut self.0.lock().tenants;
         tenants.retain(|_, offered| {
             let latest = std::mem::take(&mut offered.bytes) as f64 / round.as_secs_f64();
-            offered.bytes_per_second = latest.max(DECAY * offered.bytes_per_second);
+            // More than the whole rate would get no larger share, and take longer to fade.
+            offered.bytes_per_second = latest.min(offered.whole).max(DECAY * offered.bytes_per_second);
             offered.bytes_per_second > (NEGLIGIBLE * offered.even_share).max(1.0)
         });
         tenants.values().any(|offered| offered.bytes_per_second > HIGH * offered.even_share)
@@ -126,10 +129,10 @@ mod tests {
     }
 
     #[test]
-    fn the_demand_of_a_tenant_that_falls_silent_is_forgotten() {
+    fn the_demand_of_a_tenant_that_falls_silent_after_a_flood_is_soon_forgotten() {
         let share = RateShare::default();
         share.set_others(vec![None]);
-        share.offer(&tenant(), 900, 900.0);
+        share.offer(&tenant(), 900_000, 900.0);
         assert_eq!((0..20).filter(|_| share.measure(SECOND)).count(), 5);
         assert_eq!(share.0.lock().tenants.len(), 0);
     }
