@@ -10,7 +10,7 @@ use skald_model::{Day, ErrorKind, Timestamp};
 use skald_runtime::chain;
 use skald_store::{Catalog, DataObject, ReadError, Table, TableError, TableId};
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::{info, warn};
@@ -126,9 +126,10 @@ pub(crate) fn due(table: &Table, now: Timestamp, full_bytes: u64) -> Vec<Vec<Arc
     let hour = Timestamp(now.0 - now.0.rem_euclid(HOUR_NANOS));
     let is_full = |objects: usize, bytes: u64| objects >= OBJECTS_MAX || bytes >= full_bytes;
     let sound = || table.summaries.iter().filter(|summary| !summary.is_damaged());
+    let by_name: HashMap<&String, &Arc<DataObject>> = table.objects.iter().map(|object| (&object.path, object)).collect();
     let mut settled = HashSet::new();
     for summary in sound() {
-        let objects = || table.objects.iter().filter(|object| summary.number_of(object).is_some());
+        let objects = || summary.file.objects.iter().filter_map(|name| by_name.get(name));
         if !is_over || is_full(objects().count(), objects().map(|object| object.size).sum()) {
             settled.extend(objects().map(|object| object.id()));
         }

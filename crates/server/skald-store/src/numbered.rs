@@ -13,7 +13,7 @@ const KEPT: usize = 8;
 const READS_MAX: usize = 5;
 /// Bytes of versions that the readers who share a [limit](Numbered::limited_by) fetch at a time. A day of 1 TB has a chain of about 10 MB,
 /// and a query may load a month of them.
-pub(crate) const FETCHED_BYTES_MAX: u32 = 32 << 20;
+pub(crate) const FETCHED_BYTES_MAX: u32 = 12 << 20;
 
 /// Why a document was not read, or not replaced.
 #[derive(Debug, thiserror::Error)]
@@ -76,8 +76,13 @@ impl<'a> Numbered<'a> {
     /// # Errors
     /// See [`NumberedError`].
     pub async fn newest(&self) -> Result<Option<(u64, Bytes)>, NumberedError> {
+        self.newest_unless(None).await
+    }
+
+    /// Like [`Numbered::newest`], but `None` too if that has the `known` number and size.
+    pub(crate) async fn newest_unless(&self, known: Option<(u64, u64)>) -> Result<Option<(u64, Bytes)>, NumberedError> {
         for _ in 0..READS_MAX {
-            let Some((number, size)) = self.list().await?.pop_last() else { return Ok(None) };
+            let Some((number, size)) = self.list().await?.pop_last().filter(|newest| Some(*newest) != known) else { return Ok(None) };
             let bytes = size.min(FETCHED_BYTES_MAX.into()) as u32;
             let _permits = OptionFuture::from(self.fetched_bytes.map(|limit| limit.acquire_many(bytes))).await;
             if let Some(text) = self.read(number, size).await? {

@@ -190,9 +190,8 @@ impl<'a> Scan<'a> {
             self.warnings.extend(batch.warnings.iter().cloned());
             self.stats.add(&batch.stats);
             pass = pass.add(self, batch).await?;
-            if self.left().is_none_or(|left| pass.is_settled(left)) {
-                return Ok(pass);
-            }
+            let Some(left) = self.left().filter(|left| !pass.is_settled(*left)) else { return Ok(pass) };
+            self.reader.fetched.keep_for(left);
             self.reach = self.reach.saturating_mul(GROWTH);
             if self.answered_left().is_none() {
                 self.times = self.unanswered().collect();

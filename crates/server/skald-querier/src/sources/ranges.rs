@@ -4,10 +4,12 @@
 //! what lay in it. So a query keeps its latest reads, gaps and all, and asks only for what it has not.
 
 use crate::request::budget::{Budget, MemoryReservation};
+use crate::sources::tables::may_reach;
 use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, try_join_all};
 use parking_lot::Mutex;
+use skald_model::TimeRange;
 use skald_store::{Catalog, DataObject, ReadError};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -40,6 +42,7 @@ struct Kept {
 
 #[derive(Clone)]
 struct Request {
+    object: Arc<DataObject>,
     range: Range<u64>,
     read: Read,
     /// Its place in the read.
@@ -63,6 +66,14 @@ impl FetchedRanges {
         Some(read)
     }
 
+    /// Drops what it has of the objects that lie outside the times that are `left` to read.
+    pub(crate) fn keep_for(&self, left: TimeRange) {
+        let Kept { requests, order, bytes } = &mut *self.0.lock();
+        requests.retain(|_, request| may_reach(&request.object, left));
+        order.retain(|(key, _)| requests.contains_key(key));
+        *bytes = order.iter().map(|(_, bytes)| bytes).sum();
+    }
+
     /// Drops what it has of an object, such as damaged bytes.
     pub(crate) fn forget(&self, object: &DataObject) {
         self.0.lock().requests.retain(|(id, _), _| *id != object.id());
@@ -83,12 +94,12 @@ impl Kept {
         let ranges = through_gaps(missing, |gap| self.overlapping(id, gap).is_empty());
         if !ranges.is_empty() {
             let held = budget.hold(ranges.iter().map(len).sum()).ok()?;
-            let (catalog, object, asked) = (catalog.clone(), object.clone(), ranges.clone());
-            let read = async move { Ok(Arc::new((catalog.read_ranges(&object, asked).await?, held))) }.boxed().shared();
+            let (catalog, source, asked) = (catalog.clone(), object.clone(), ranges.clone());
+            let read = async move { Ok(Arc::new((catalog.read_ranges(&source, asked).await?, held))) }.boxed().shared();
             for (place, range) in ranges.into_iter().enumerate() {
                 self.bytes += len(&range);
                 self.order.push_back(((id, range.start), len(&range)));
-                self.requests.insert((id, range.start), Request { range, read: read.clone(), place });
+                self.requests.insert((id, range.start), Request { object: object.clone(), range, read: read.clone(), place });
             }
         }
         let covering = wanted.iter().map(|range| self.overlapping(id, range).into_iter().cloned().collect()).collect();
@@ -152,7 +163,7 @@ fn through_gaps(ranges: Vec<Range<u64>>, is_unread: impl Fn(&Range<u64>) -> bool
 /// A copy, so that it does not keep a whole read in memory.
 async fn assemble(wanted: &Range<u64>, requests: Vec<Request>) -> Result<Bytes, ReadError> {
     let mut bytes = BytesMut::with_capacity(len(wanted) as usize);
-    for Request { range, read, place } in requests {
+    for Request { range, read, place, .. } in requests {
         let part = wanted.start.max(range.start) - range.start..wanted.end.min(range.end) - range.start;
         bytes.extend_from_slice(read.await?.0[place].get(part.start as usize..part.end as usize).unwrap_or_default());
     }
@@ -171,7 +182,7 @@ mod tests {
     use crate::testing::{World, tenant};
     use futures::executor::block_on;
     use proptest::prelude::*;
-    use skald_model::TimeRange;
+    use skald_model::Timestamp;
     use skald_store::ObjectStore;
     use skald_testkit::{labels, rows};
 
@@ -193,6 +204,20 @@ mod tests {
     fn a_read_of_many_small_pages_takes_more_gaps_to_stay_within_its_requests() {
         assert_eq!(through_gaps(pages(500, 100, 10 * KIB), |_| true).len(), REQUESTS_MAX);
         assert_eq!(through_gaps(pages(500, 100, 1024 * KIB), |_| true).len(), 492);
+    }
+
+    #[test]
+    fn the_bytes_of_an_object_are_freed_once_the_scan_has_passed_it() {
+        let mut world = World::new(Default::default(), Default::default());
+        world.store(&tenant("t"), &[(labels(&[("app", "a")]), rows(&[(5, "a")]))], 100);
+        let object = block_on(world.catalog.objects(&tenant("t"), TimeRange::ALL)).remove(0);
+        let fetched = FetchedRanges::default();
+        let work = work(1000);
+        block_on(fetched.read(&world.catalog, work.budget(), &object, &[0..10])).unwrap().unwrap();
+        for (start, is_free) in [(5, false), (6, true)] {
+            fetched.keep_for(TimeRange::new(Timestamp(start), Timestamp::MAX));
+            assert_eq!(work.budget().hold(1000).is_ok(), is_free);
+        }
     }
 
     proptest! {

@@ -8,7 +8,7 @@
 
 use super::{Catalog, Table};
 use crate::TableId;
-use crate::hash_chain::{self, ChainError, Snapshot};
+use crate::hash_chain::{self, ChainError, ChainSize, LiveNames, Snapshot};
 use crate::manifest::LoadError;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -88,16 +88,16 @@ impl Catalog {
 
     /// Reads the names that a table's chain has as live, for [`Catalog::confirm_by`]. `None` if that fails or takes too long.
     /// Many tables load at once, so the rest of the chain is not kept.
-    pub(super) async fn read_chain(&self, id: &TableId) -> Option<Vec<String>> {
-        self.within_patience(id, self.live_in_chain(id)).await
+    pub(super) async fn read_chain(&self, id: &TableId, known: Option<ChainSize>) -> Option<LiveNames> {
+        self.within_patience(id, self.live_in_chain(id, known)).await
     }
 
-    async fn live_in_chain(&self, id: &TableId) -> Result<Vec<String>, ChainError> {
-        hash_chain::read_live(self.store.as_ref(), id, &self.chain_bytes).await
+    async fn live_in_chain(&self, id: &TableId, known: Option<ChainSize>) -> Result<LiveNames, ChainError> {
+        hash_chain::read_live(self.store.as_ref(), id, known, &self.chain_bytes).await
     }
 
     /// Confirms a table that was just loaded, if it has all that is `recorded` as live. If that is unknown, the comparison is put off.
-    pub(super) fn confirm_by(&self, id: &TableId, recorded: Option<&[String]>) {
+    pub(super) fn confirm_by(&self, id: &TableId, recorded: Option<&LiveNames>) {
         let Some(comparison) = self.unconfirmed.0.lock().get(id).cloned() else { return };
         let table = self.known_table(id);
         if table.as_ref().is_some_and(|table| table.problem.is_some()) {
@@ -163,7 +163,7 @@ impl Catalog {
         let _place = self.loads.acquire().await;
         let (store, table) = (self.store.as_ref(), self.known_table(id));
         let live = live_names(table.as_deref());
-        if has_all(&live, &self.live_in_chain(id).await?) {
+        if has_all(&live, &self.live_in_chain(id, None).await?) {
             return Ok(LostObjects::new());
         }
         // Most likely a compactor has changed the table since it was listed.
@@ -180,6 +180,6 @@ fn live_names(table: Option<&Table>) -> HashSet<&String> {
     table.iter().flat_map(|table| &table.objects).map(|object| &object.path).collect()
 }
 
-fn has_all(live: &HashSet<&String>, recorded: &[String]) -> bool {
-    recorded.iter().all(|name| live.contains(name))
+fn has_all(live: &HashSet<&String>, recorded: &LiveNames) -> bool {
+    recorded.names.iter().all(|name| live.contains(name))
 }

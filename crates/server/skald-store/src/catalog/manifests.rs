@@ -58,7 +58,7 @@ impl Catalog {
         let _place = self.loads.acquire().await;
         let (retired, mut listing) = (self.retired_names(id), None);
         let is_checked = check == ChainCheck::Alongside && self.unconfirmed.has(id);
-        let reading_chain = OptionFuture::from(is_checked.then(|| self.read_chain(id)));
+        let reading_chain = OptionFuture::from(is_checked.then(|| self.read_chain(id, None)));
         let (newest, recorded) = join(self.load(id, &mut listing), reading_chain).await;
         if let Err(error) = &newest {
             self.metrics.manifest_failures.inc();
@@ -88,7 +88,7 @@ impl Catalog {
         }
         self.count_out(&gone);
         if let Some(recorded) = recorded {
-            self.confirm_by(id, recorded.as_deref());
+            self.confirm_by(id, recorded.as_ref());
         }
     }
 

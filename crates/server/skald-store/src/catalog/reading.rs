@@ -10,7 +10,7 @@ use super::slot::{ListingAge, Slot};
 use super::swap::covers_any;
 use super::{CacheSizes, Catalog, DataObject, Metrics, ReadError, Table};
 use crate::hash_chain::chained_days;
-use crate::manifest::{Listing, LoadError, Manifest, TableFiles, load_table};
+use crate::manifest::{Listing, LoadError, Manifest, TableFiles, TableLoader};
 use crate::{ObjectName, ObjectStore, StoreError, TableId};
 use bytes::Bytes;
 use futures::future::{BoxFuture, join, join_all, try_join};
@@ -54,6 +54,7 @@ impl ReportedObjects {
 /// State for reading tables that other processes write.
 pub(super) struct ReaderState {
     queued: ReadQueued,
+    loader: TableLoader,
     listings: Mutex<HashMap<Scope, Arc<AsyncMutex<LastListing>>>>,
     /// When to look for idle tables again, by the monotonic clock.
     next_eviction: Mutex<Duration>,
@@ -79,7 +80,7 @@ struct LastListing {
 impl Catalog {
     /// A catalogue of tables that other processes write, listed on demand. Readers call [`Catalog::tables_beside`].
     pub fn reading(store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>, sizes: CacheSizes, metrics: Metrics, queued: ReadQueued) -> Self {
-        let reading = ReaderState { queued, listings: Mutex::default(), next_eviction: Mutex::default() };
+        let reading = ReaderState { queued, loader: TableLoader::new(), listings: Mutex::default(), next_eviction: Mutex::default() };
         Catalog::empty(store, clock, sizes, metrics, Mode::Querier(reading))
     }
 
@@ -215,7 +216,7 @@ impl Catalog {
         }
         let _place = self.loads.acquire().await;
         let done = match &scope {
-            Scope::Day(id) => self.list_table(id).await.map(|()| Vec::new()),
+            Scope::Day(id) => self.list_table(reading, id).await.map(|()| Vec::new()),
             Scope::Tenant(tenant) => self.list_tenant(tenant).await,
         };
         match done {
@@ -233,18 +234,27 @@ impl Catalog {
         }
     }
 
-    async fn list_table(&self, id: &TableId) -> Result<(), LoadError> {
+    async fn list_table(&self, reading: &ReaderState, id: &TableId) -> Result<(), LoadError> {
         // Listing and manifest are large, and are not held while the chain is awaited.
         let install = async {
-            let TableFiles { listing, manifest } = load_table(self.store.as_ref(), id).await?;
+            let TableFiles { listing, manifest } = reading.loader.load(self.store.as_ref(), id).await?;
             self.metrics.manifests_read.inc_by(u64::from(manifest.is_some()));
-            self.install(id, listing, manifest.as_ref());
+            let has_shrunk = self.install(id, listing, manifest.as_ref());
             self.unconfirmed.add(id.clone());
-            Ok::<(), LoadError>(())
+            Ok::<bool, LoadError>(has_shrunk)
         };
-        let (installed, recorded) = join(install, self.read_chain(id)).await;
-        installed?;
-        self.confirm_by(id, recorded.as_deref());
+        // The chain of a large day has many MB, and that of an old one seldom changes.
+        let known = self.with_slot(id, |slot| slot.confirmed_by).flatten();
+        let (has_shrunk, recorded) = join(install, self.read_chain(id, known)).await;
+        let read_from = recorded.as_ref().and_then(|recorded| recorded.read_from);
+        if has_shrunk? && known.is_some() && read_from.is_none() {
+            // The query compares it with the whole chain.
+            return Ok(());
+        }
+        self.confirm_by(id, recorded.as_ref());
+        if !self.unconfirmed.has(id) {
+            self.change_slot(id, |slot| slot.confirmed_by = read_from.or(known));
+        }
         Ok(())
     }
 
@@ -261,7 +271,8 @@ impl Catalog {
     }
 
     /// Replaces a table with its listing. Known objects keep their identity, so their cache entries stay valid.
-    fn install(&self, id: &TableId, mut listing: Listing, manifest: Option<&Manifest>) {
+    /// Returns whether it may lack an object that it had.
+    fn install(&self, id: &TableId, mut listing: Listing, manifest: Option<&Manifest>) -> bool {
         listing.incoming.retain(|(name, _)| !manifest.is_some_and(|manifest| manifest.content.absorbed.contains(name)));
         let listed = ListingAge::Until(self.clock.monotonic() + SERVES);
         let (before, after) = self.change_slot(id, |slot| {
@@ -292,8 +303,11 @@ impl Catalog {
         let ids = |objects: &[Arc<DataObject>]| objects.iter().map(|object| object.id).collect::<HashSet<u64>>();
         let (old, new) = (ids(&before), ids(&after));
         after.iter().filter(|object| !old.contains(&object.id)).for_each(|object| self.note_live(object));
+        // An idle table may just have been evicted.
+        let was_empty = before.is_empty();
         let gone: Vec<_> = before.into_iter().filter(|object| !new.contains(&object.id)).collect();
         self.count_out(&gone);
+        was_empty || !gone.is_empty()
     }
 
     /// The listed table plus the objects reported by ingesters.

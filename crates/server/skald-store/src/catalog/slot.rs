@@ -1,7 +1,7 @@
 //! The catalogue's state for one table.
 
 use super::{DataObject, Table, TableSummary};
-use crate::hash_chain::Change;
+use crate::hash_chain::{ChainSize, Change};
 use crate::manifest::{AbsorbedNames, Listing, Manifest, MergedTimes};
 use crate::{ObjectName, TableId};
 use skald_model::Timestamp;
@@ -19,6 +19,8 @@ pub(super) struct Slot {
     pub(super) manifest: ManifestState,
     pub(super) listed: ListingAge,
     pub(super) files: StoredFiles,
+    /// The hash chain whose live objects a querier found in the table when it last listed that.
+    pub(super) confirmed_by: Option<ChainSize>,
     /// Objects reported by ingesters but not listed yet, by name.
     pub(super) reported: HashMap<String, Arc<DataObject>>,
     /// Held while reading or publishing the manifest.
@@ -104,6 +106,7 @@ impl Slot {
             manifest: ManifestState::Known(InheritedState::default()),
             listed: ListingAge::Until(Duration::ZERO),
             files: StoredFiles::default(),
+            confirmed_by: None,
             reported: HashMap::new(),
             turn: Arc::default(),
         }

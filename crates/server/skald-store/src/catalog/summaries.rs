@@ -20,7 +20,8 @@ pub struct TableSummary {
     pub file: SummaryFile,
     /// For the caches. No object has such an id.
     id: u64,
-    numbers: HashMap<String, u32>,
+    /// Those of its objects, in the order of their names.
+    numbers: Vec<u32>,
     is_damaged: AtomicBool,
 }
 
@@ -36,7 +37,8 @@ enum SummaryError {
 
 impl TableSummary {
     fn new(file: SummaryFile) -> Self {
-        let numbers = file.objects.iter().cloned().zip(0..).collect();
+        let mut numbers: Vec<u32> = (0..file.objects.len() as u32).collect();
+        numbers.sort_unstable_by_key(|number| &file.objects[*number as usize]);
         TableSummary { id: xxh3_64(file.name.as_bytes()) | 1 << 63, numbers, file, is_damaged: AtomicBool::new(false) }
     }
 
@@ -52,7 +54,8 @@ impl TableSummary {
 
     /// The number of an object in it.
     pub fn number_of(&self, object: &DataObject) -> Option<u32> {
-        self.numbers.get(&object.path).copied()
+        let place = self.numbers.binary_search_by_key(&&object.path, |number| &self.file.objects[*number as usize]).ok()?;
+        Some(self.numbers[place])
     }
 
     /// Whether this process found it damaged or gone.

@@ -15,6 +15,6 @@ mod verify;
 pub use change::{Change, Hash, Hasher, ObjectRecord, Reason, Step};
 pub use history::{History, ObjectHistory};
 pub use stored::{ChainError, FOLDER, Snapshot, append, days, folder, hash_if_sound, hash_object, read};
-pub(crate) use stored::{append_to, chained_days, read_live, table_of};
+pub(crate) use stored::{ChainSize, LiveNames, append_to, chained_days, read_live, table_of};
 pub use text::{Chain, ChainDamage, Head};
 pub use verify::{DayReport, Finding, verify};

@@ -108,16 +108,32 @@ pub async fn read(store: &dyn ObjectStore, table: &TableId) -> Result<Chain, Cha
     Ok(chain)
 }
 
-/// The names that a table's chain has as live. It is fetched with permits of `fetched_bytes`.
-pub(crate) async fn read_live(store: &dyn ObjectStore, table: &TableId, fetched_bytes: &Semaphore) -> Result<Vec<String>, ChainError> {
-    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(fetched_bytes).newest().await? else {
-        return Ok(Vec::new());
+/// The links and the bytes of a stored chain.
+pub(crate) type ChainSize = (u64, u64);
+
+/// The names that a table's chain has as live.
+#[derive(Default)]
+pub(crate) struct LiveNames {
+    pub(crate) names: Vec<String>,
+    /// `None` if no chain was read.
+    pub(crate) read_from: Option<ChainSize>,
+}
+
+/// Reads no chain that still has the `known` size. Others are fetched with permits of `fetched_bytes`.
+pub(crate) async fn read_live(
+    store: &dyn ObjectStore,
+    table: &TableId,
+    known: Option<ChainSize>,
+    fetched_bytes: &Semaphore,
+) -> Result<LiveNames, ChainError> {
+    let Some((named, bytes)) = Numbered::new(store, &folder(table)).limited_by(fetched_bytes).newest_unless(known).await? else {
+        return Ok(LiveNames::default());
     };
     let damaged = |damage| ChainError::Damaged(table.clone(), damage);
     let mut history = History::default();
     let length = Chain::scan(table, &bytes, |change| history.apply(change)).map_err(damaged)?;
     check_length(length, named).map_err(damaged)?;
-    Ok(history.live().cloned().collect())
+    Ok(LiveNames { names: history.live().cloned().collect(), read_from: Some((length, bytes.len() as u64)) })
 }
 
 fn check_length(found: u64, named: u64) -> Result<(), ChainDamage> {

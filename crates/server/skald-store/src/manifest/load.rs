@@ -6,9 +6,13 @@ use crate::hash_chain::{self, ChainError, History};
 use crate::{ManifestName, ObjectMeta, ObjectName, ObjectStore, Origin, StoreError, TableFile, TableId};
 use skald_model::ErrorKind;
 use std::collections::{BTreeMap, HashMap};
+use tokio::sync::Semaphore;
 
 /// Maximum listings when the newest manifest vanishes before it is read. Each retry implies that a whole grace period has passed.
 pub(crate) const LISTINGS_MAX: u32 = 5;
+const BYTES_PER_PERMIT: u64 = 128 << 10;
+/// Enough for about four days of 1 TB.
+const PERMITS: u64 = 16;
 
 /// A table's files, by type.
 #[derive(Debug, Clone, Default)]
@@ -180,10 +184,38 @@ pub async fn list_table(store: &dyn ObjectStore, table: &TableId) -> Result<List
 /// # Errors
 /// See [`LoadError`].
 pub async fn load_table(store: &dyn ObjectStore, table: &TableId) -> Result<TableFiles, LoadError> {
+    load(store, table, None).await
+}
+
+/// Lets many tables load at once in little memory, for a process that only reads them.
+pub(crate) struct TableLoader {
+    /// One for each [`BYTES_PER_PERMIT`] of the manifests that are being fetched. Small ones need none.
+    permits: Semaphore,
+}
+
+impl TableLoader {
+    pub(crate) fn new() -> Self {
+        TableLoader { permits: Semaphore::new(PERMITS as usize) }
+    }
+
+    /// Like [`load_table`]. Beside a manifest, the listing has only that and the incoming objects.
+    pub(crate) async fn load(&self, store: &dyn ObjectStore, table: &TableId) -> Result<TableFiles, LoadError> {
+        load(store, table, Some(self)).await
+    }
+}
+
+async fn load(store: &dyn ObjectStore, table: &TableId, loader: Option<&TableLoader>) -> Result<TableFiles, LoadError> {
     for _ in 0..LISTINGS_MAX {
-        let listing = list_table(store, table).await?;
-        let Some((number, meta)) = listing.manifests.last_key_value() else { return Ok(TableFiles { listing, manifest: None }) };
-        match read_manifest(store, table, *number, meta.size).await {
+        let mut listing = list_table(store, table).await?;
+        let Some((&number, &ObjectMeta { size, .. })) = listing.manifests.last_key_value() else {
+            return Ok(TableFiles { listing, manifest: None });
+        };
+        let mut _permits = None;
+        if let Some(loader) = loader {
+            listing = Listing { manifests: listing.manifests.split_off(&number), incoming: listing.incoming, ..Listing::default() };
+            _permits = loader.permits.acquire_many((size / BYTES_PER_PERMIT).min(PERMITS) as u32).await.ok();
+        }
+        match read_manifest(store, table, number, size).await {
             Ok(manifest) => return Ok(TableFiles { listing, manifest: Some(manifest) }),
             Err(LoadError::Read { source: StoreError::NotFound(_), .. }) => {}
             Err(error) => return Err(error),

@@ -20,7 +20,7 @@ mod tests;
 
 pub use absorbed::AbsorbedNames;
 pub use garbage::{ABANDONED_AFTER, GRACE, KeptManifests, garbage, kept, store_now};
-pub(crate) use load::LISTINGS_MAX;
+pub(crate) use load::{LISTINGS_MAX, TableLoader};
 pub use load::{Listing, LoadError, TableFiles, list_table, load_table, read_manifest};
 pub use publish::{PublishError, publish};
 pub use text::ManifestError;

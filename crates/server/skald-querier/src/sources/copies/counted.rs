@@ -45,3 +45,23 @@ fn may_have_rows(stream: &StreamSources, times: TimeRange) -> bool {
     stream.pieces.iter().any(|piece| times.overlaps(piece.min, piece.max))
         || stream.runs.iter().filter(|run| times.overlaps(run.min, run.max)).any(in_run)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request::work::tests::work;
+    use skald_testkit::{labels, rows};
+
+    fn counts(app: &str, start: i64, end: i64) -> Counts {
+        let times = TimeRange::new(Timestamp(start), Timestamp(end));
+        Counts { labels: labels(&[("app", app)]), times, groups: rows(&[(start, "")]), entries: vec![1], line_bytes: vec![1] }
+    }
+
+    #[test]
+    fn counts_of_two_ingesters_may_be_copies_only_where_stream_and_times_meet() {
+        for (second, want) in [(counts("a", 9, 20), true), (counts("a", 10, 20), false), (counts("b", 0, 10), false)] {
+            let both = IngesterCounts::new(vec![counts("a", 0, 10), second], work(1 << 20).budget()).expect("they fit");
+            assert_eq!(both.may_have_copies(&Sources::default()), want);
+        }
+    }
+}

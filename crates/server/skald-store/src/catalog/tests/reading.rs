@@ -219,6 +219,30 @@ fn a_lost_object_day_or_manifest_is_a_problem_until_it_is_back() {
 }
 
 #[test]
+fn a_chain_is_read_again_only_if_it_has_grown_or_its_table_has_shrunk() {
+    let lose_an_object = |world: &World| block_on(world.memory.delete(&name("t", 1).to_string())).expect("in memory");
+    let seal_a_lost_one = |world: &World| {
+        let step = Step::new(Reason::Seal, Vec::new(), vec![ObjectRecord::named(&name("t", 9).to_string())]);
+        let change = Change::new(vec![step], world.clock.now(), world.random.as_ref());
+        block_on(hash_chain::append(world.memory.as_ref(), &table("t"), &[change])).expect("in memory");
+    };
+    for harm in [lose_an_object, seal_a_lost_one] {
+        let world = World::new();
+        sealed(&world);
+        let reader = reader(&world, &Arc::default());
+        let problems_an_hour_later = || {
+            world.clock.advance(Duration::from_secs(3601));
+            problems(&reader, DAY.range()).len()
+        };
+        let before = world.reads();
+        assert_eq!([(); 3].map(|()| problems_an_hour_later()), [0; 3]);
+        assert_eq!(world.reads() - before, 1);
+        harm(&world);
+        assert_eq!([(); 2].map(|()| problems_an_hour_later()), [1; 2]);
+    }
+}
+
+#[test]
 fn a_merge_between_the_listing_and_the_chain_is_no_loss() {
     let world = World::new();
     let (writer, reader) = (sealed(&world), reader(&world, &Arc::default()));
@@ -245,6 +269,26 @@ fn table_and_chain_are_read_in_the_same_two_round_trips() {
         assert!(found.iter().all(|tables| tables[0].objects.len() == 1 && tables[0].problem.is_none()));
         assert_eq!((world.clock.monotonic() - begun, world.store.requests() - before), (2 * trip, 4));
         assert_eq!(catalog.unconfirmed_tables(), []);
+    }
+}
+
+#[test]
+fn large_manifests_of_many_days_are_fetched_a_few_at_a_time_and_small_ones_all_at_once() {
+    for (objects, round_trips) in [(10, 2), (14_000, 4)] {
+        let world = World::new();
+        let days = [0, 1, 2].map(|later| TableId { tenant: tenant("t"), day: Day(DAY.0 + later) });
+        for id in &days {
+            let file = |number: usize| manifest::NamedFile { name: format!("{id}/merged/{number:032x}-{}", "class".repeat(6)), size: 100 };
+            let content = manifest::Content { objects: (0..objects).map(file).collect(), ..Default::default() };
+            block_on(world.open().publish_manifest(id, 0, content, &world.publisher())).expect("in memory");
+        }
+        let trip = Duration::from_millis(30);
+        world.store.inject(Fault::Slow(trip).always());
+        let begun = world.clock.monotonic();
+        let range = DAY.range().hull(days[2].day.range());
+        let found = world.clock.drive(reader(&world, &Arc::default()).known_objects(&tenant("t"), range));
+        assert_eq!(found.len(), 3 * objects);
+        assert_eq!(world.clock.monotonic() - begun, round_trips * trip);
     }
 }
 
