@@ -127,6 +127,9 @@ fn ingesters_get_compressed_pushes_and_send_only_what_a_query_needs() {
     twins.check("sum without (trace) (count_over_time({job=`web`} | kind > 0 [25m]))", 0.15);
     let by_tenant = [("query", "sum by (__tenant_id__) (bytes_rate({job=`web`}[25m]))")];
     twins.check_as(&[("x-scope-orgid", "t|u")], "query_range", &by_tenant, 0.005);
+    let only_pod_a = [TENANT, ("x-prom-label-policy", "t:%7Bpod%3D%22a%22%7D")];
+    let by_pod = twins.check_as(&only_pod_a, "query_range", &[("query", "sum by (pod) (rate({job=`web`}[10m]))")], 0.005);
+    assert_eq!(by_pod["data"]["result"].as_array().unwrap().len(), 1);
     twins.check("count_over_time({job=`web`} | trace=`trace-7` [10m])", 0.02);
     for path in ["index/stats", "index/volume", "index/volume_range"] {
         twins.check_as(&[TENANT], path, &[("query", "{job=`web`}")], 0.1);

@@ -3,6 +3,7 @@
 mod counts;
 mod jobs;
 mod limit;
+mod withheld;
 
 pub(crate) use counts::FlushedTimes;
 pub(crate) use jobs::QueryPool;
@@ -12,8 +13,9 @@ use jobs::{JOB_BYTES, groups};
 use skald_block::StandIns;
 use skald_logql::exec::{Batch, Selection, names_error};
 use skald_logql::plan::Prefilter;
+use skald_model::seam::CpuPool;
 use skald_model::{Labels, Rows, StreamChunks, TimeRange, Timestamp};
-use skald_rpc::{Counts, Pushdown, Replication, SelectError, SelectedRows, Tallies, WithheldChunk};
+use skald_rpc::{Counts, Pushdown, Replication, SelectError, SelectedRows, Tallies};
 use std::sync::{Arc, OnceLock};
 
 /// A chunk is sent as it is if more than one in so many of its rows are needed: that takes no copy, and the querier can cache it.
@@ -61,8 +63,12 @@ impl Narrowing {
         mut tallies: Option<Tallies>,
         flushed: Option<FlushedTimes>,
     ) -> Result<Narrowed, SelectError> {
-        let is_cacheable = matches!(replication, Replication::Skip { .. }) && self.pushdown.projection.is_none();
-        self.drop_other_times(&mut rows);
+        let is_cacheable = self.is_cacheable();
+        let is_second_call = matches!(replication, Replication::Skip { .. });
+        // All selected chunks reach into the range.
+        if !self.pushdown.times.iter().any(|times| times.intersection(self.range) == self.range) {
+            self.drop_other_times(&mut rows);
+        }
         // Times are cheap to look at. Filters wait until the copies are gone, so that only one replica runs them.
         let mut answered = TimeRange::ALL;
         if !self.has_filters() {
@@ -70,15 +76,15 @@ impl Narrowing {
         }
         if !matches!(replication, Replication::Ignore) && rows.iter().any(|rows| !rows.streams.is_empty()) {
             let apply = move || {
-                replication.apply(&mut rows, tallies.as_mut());
+                match (&replication, &mut tallies) {
+                    (Replication::Tally { rows_max, .. }, Some(tallies)) if !is_cacheable => {
+                        withheld::withhold_streams(&mut rows, tallies, *rows_max)
+                    }
+                    (_, tallies) => replication.apply(&mut rows, tallies.as_mut()),
+                }
                 (rows, tallies)
             };
             (rows, tallies) = self.pool.clone().run(apply).await?;
-        }
-        if let Some(tallies) = &mut tallies
-            && self.pushdown.projection.is_some()
-        {
-            tallies.withheld.dedup_by(join_withheld);
         }
         if self.has_filters() {
             answered = self.apply_limit(&mut rows).await?;
@@ -88,10 +94,15 @@ impl Narrowing {
             (counts, rows) = self.count(rows, flushed).await?;
         }
         let mut rows = self.send(rows);
-        if is_cacheable {
+        if is_cacheable && is_second_call {
             rows = rows.map_ok(|piece| stream::iter(piece.chunk_by_chunk()).map(Ok)).try_flatten().boxed();
         }
         Ok(Narrowed { answered, tallies, counts, rows })
+    }
+
+    /// Stand-ins are not. Nor is a search with a limit: its matches take fewer bytes than a list of all chunks would.
+    fn is_cacheable(&self) -> bool {
+        self.pushdown.projection.is_none() && !(self.has_filters() && self.pushdown.limit.is_some())
     }
 
     fn has_filters(&self) -> bool {
@@ -119,7 +130,7 @@ impl Narrowing {
         let mut pieces = Vec::new();
         for SelectedRows { disk, generation, streams } in rows {
             let bytes_of = |stream: &StreamChunks| stream.chunks.iter().map(|chunk| chunk.heap_bytes()).sum();
-            let groups = groups(streams, self.pool.threads * JOB_BYTES, bytes_of);
+            let groups = groups(streams, self.pool.threads() * JOB_BYTES, bytes_of);
             pieces.extend(groups.into_iter().map(|streams| SelectedRows { disk, generation, streams }));
         }
         stream::iter(pieces).then(move |piece| self.clone().narrow_piece(piece)).boxed()
@@ -183,16 +194,6 @@ impl Narrowing {
         let names = self.pushdown.projection.as_ref().and_then(|projection| projection.metadata.as_ref());
         names_error(name) || names.is_none_or(|names| names.contains(name))
     }
-}
-
-/// Stand-ins are not cached, so one entry of the list is enough for a stream's chunks in a generation. No cache has its id.
-fn join_withheld(next: &mut WithheldChunk, joined: &mut WithheldChunk) -> bool {
-    if (next.generation, next.id.stream) != (joined.generation, joined.id.stream) {
-        return false;
-    }
-    joined.id.rows = 0;
-    joined.times = (joined.times.0.min(next.times.0), joined.times.1.max(next.times.1));
-    true
 }
 
 #[cfg(test)]

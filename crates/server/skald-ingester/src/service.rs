@@ -160,6 +160,8 @@ impl Ingester {
             settings: settings.clone(),
         };
         let queue_bytes_max = (settings.memory_budget / 2) as usize;
+        let generations = shared.clone();
+        let query_pool = QueryPool::new(seams.cpu.clone(), move || generations.sealed_len() > 0);
         let inner = Inner {
             known_as,
             shared,
@@ -168,7 +170,7 @@ impl Ingester {
             catalog,
             commands,
             flusher,
-            query_pool: QueryPool::new(seams.cpu.clone()),
+            query_pool,
             metrics,
             queue_bytes: Arc::default(),
             queue_bytes_max,

@@ -8,7 +8,7 @@ mod repeats;
 mod tests;
 
 use super::Narrowing;
-use super::jobs::{self, JOB_BYTES};
+use super::jobs::{self, JOB_BYTES, ROW_BYTES};
 use crate::memtable::Memtable;
 use futures::TryStreamExt;
 use groups::Groups;
@@ -16,9 +16,6 @@ use rustc_hash::FxHashMap;
 use skald_model::{Labels, Rows, StreamChunks, TenantId, TimeRange, Timestamp};
 use skald_rpc::{Counts, SelectError, SelectedRows};
 use std::sync::Arc;
-
-/// What a row weighs in a job. Its line is not read.
-const ROW_BYTES: usize = 32;
 
 /// By stream, the newest time that is known to be in this ingester's objects.
 #[derive(Default)]

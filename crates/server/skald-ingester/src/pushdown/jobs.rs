@@ -1,4 +1,4 @@
-//! Runs the work of queries in short jobs, on a part of the CPU pool. Flushes need the rest, and pushes wait for flushes.
+//! Runs the work of queries in short jobs on the CPU pool. They leave half of it to a flush, since pushes wait for flushes.
 
 use futures::FutureExt;
 use futures::stream::{self, BoxStream, StreamExt};
@@ -10,12 +10,14 @@ use std::sync::Arc;
 
 /// Bytes of rows after which a job takes no more chunks. Queries take turns job by job, and a cancelled one stops after its job.
 pub(super) const JOB_BYTES: usize = 2 << 20;
+/// What a row weighs in a job, beside its line.
+pub(super) const ROW_BYTES: usize = 192;
 
 /// Shared by all queries. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct QueryPool {
     cpu: Arc<dyn CpuPool>,
-    pub(super) threads: usize,
+    is_flushing: Arc<dyn Fn() -> bool + Send + Sync>,
     queue: Arc<Mutex<Queue>>,
 }
 
@@ -42,14 +44,14 @@ impl CpuPool for QueryPool {
     }
 
     fn threads(&self) -> usize {
-        self.threads
+        let all = self.cpu.threads().max(1);
+        if (self.is_flushing)() { all.div_ceil(2) } else { all }
     }
 }
 
 impl QueryPool {
-    pub(crate) fn new(cpu: Arc<dyn CpuPool>) -> Self {
-        let threads = cpu.threads().div_ceil(2).max(1);
-        QueryPool { cpu, threads, queue: Arc::default() }
+    pub(crate) fn new(cpu: Arc<dyn CpuPool>, is_flushing: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        QueryPool { cpu, is_flushing: Arc::new(is_flushing), queue: Arc::default() }
     }
 
     pub(super) async fn run<T: Send + 'static>(self, job: impl FnOnce() -> T + Send + 'static) -> Result<T, SelectError> {
@@ -57,8 +59,9 @@ impl QueryPool {
     }
 
     fn start_next(&self) {
+        let threads = self.threads();
         let mut queue = self.queue.lock();
-        if queue.running == self.threads {
+        if queue.running >= threads {
             return;
         }
         let Some(job) = queue.waiting.pop_front() else { return };
@@ -77,12 +80,13 @@ impl QueryPool {
         jobs: Vec<Vec<T>>,
         work: impl Fn(T) -> R + Clone + Send + 'static,
     ) -> BoxStream<'static, Result<Vec<R>, SelectError>> {
-        let threads = self.threads;
+        // With one more in the queue, a thread need not wait for the caller between two jobs.
+        let at_once = self.threads() + 1;
         let run = move |job: Vec<T>| {
             let work = work.clone();
             self.clone().run(move || job.into_iter().map(work).collect::<Vec<R>>()).boxed()
         };
-        stream::iter(jobs).map(run).buffered(threads).boxed()
+        stream::iter(jobs).map(run).buffered(at_once).boxed()
     }
 }
 

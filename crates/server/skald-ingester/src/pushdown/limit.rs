@@ -1,7 +1,7 @@
 //! Finds the time by which a query's limit is reached.
 
 use super::Narrowing;
-use super::jobs::{JOB_BYTES, groups};
+use super::jobs::{JOB_BYTES, ROW_BYTES, groups};
 use futures::TryStreamExt;
 use rustc_hash::FxHashSet;
 use skald_model::{Rows, StreamRows, TimeRange, Timestamp};
@@ -23,7 +23,7 @@ impl Narrowing {
         }
         let sort = move || {
             chunks.sort_by_cached_key(|chunk| nearest_rank(limit, &chunk.rows));
-            groups(chunks, JOB_BYTES, |chunk| chunk.rows.heap_bytes())
+            groups(chunks, JOB_BYTES, |chunk| chunk.rows.line_bytes().len() + ROW_BYTES * chunk.rows.len())
         };
         let jobs = self.pool.clone().run(sort).await?;
         let (last, matching) = self.first_entries(limit, jobs).await?;

@@ -21,7 +21,7 @@ fn selected(chunks: Vec<Rows>) -> Vec<SelectedRows> {
 
 /// The answered times, and the chunks that are sent.
 fn answer(pushdown: Pushdown, chunks: Vec<Rows>) -> (TimeRange, Vec<Arc<Rows>>) {
-    let mut narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(Arc::new(InlinePool)));
+    let mut narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(Arc::new(InlinePool), || false));
     let mut rows = selected(chunks);
     let answered = block_on(narrowing.apply_limit(&mut rows)).expect("the pool runs");
     let sent: Vec<SelectedRows> = block_on(narrowing.send(rows).try_collect()).expect("the pool runs");
@@ -58,6 +58,24 @@ fn a_limit_keeps_the_entries_of_its_last_time_in_later_jobs() {
     assert_eq!((answered, sent.len()), (between(7, i64::MAX), 2));
 }
 
+#[test]
+fn a_search_with_a_limit_withholds_streams_and_other_queries_list_their_chunks() {
+    let withheld = |limit, rows_max| {
+        let mut selected = selected(vec![rows(&[(5, "a"), (6, "a")])]);
+        selected[0].streams[0].chunks.push(Arc::new(rows(&[(2, "a")])));
+        let pushdown = Pushdown { filters: "|= `a`".to_owned(), limit, ..Pushdown::default() };
+        let narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(Arc::new(InlinePool), || false));
+        let tallies = Tallies { since: Generation(0), list: Vec::new(), withheld: Vec::new(), minutes: Vec::new() };
+        let answer = narrowing.answer(selected, Replication::Tally { rows_max, minutes_from: None }, Some(tallies), None);
+        let tallies = block_on(answer).expect("the pool runs").tallies.expect("they were asked for");
+        Vec::from_iter(tallies.withheld.iter().map(|chunk| (chunk.times.0.0, chunk.times.1.0)))
+    };
+    let limit = Some(Limit { entries: 9, newest_first: true });
+    assert_eq!(withheld(limit, 0), [(2, 6)]);
+    assert_eq!(withheld(limit, 1 << 20), []);
+    assert_eq!(withheld(None, 0), [(5, 6), (2, 2)]);
+}
+
 /// A pool that only collects its jobs.
 #[derive(Default)]
 struct Stalled(Mutex<Vec<Job>>);
@@ -73,15 +91,17 @@ impl CpuPool for Stalled {
 }
 
 #[test]
-fn all_queries_together_take_half_of_the_pool_and_none_waits_for_a_stalled_reader() {
-    let cpu = Arc::new(Stalled::default());
-    let pushdown = Pushdown { filters: "|= `a`".to_owned(), ..Pushdown::default() };
-    let narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(cpu.clone()));
-    let mut answers = [(); 10].map(|()| narrowing.clone().send(selected(vec![rows(&[(1, "a")])])));
-    assert!(answers.iter_mut().all(|answer| answer.next().now_or_never().is_none()));
-    assert_eq!(cpu.0.lock().len(), 2);
-    std::iter::from_fn(|| cpu.0.lock().pop()).for_each(|job| job());
-    assert!(answers[9].next().now_or_never().is_some());
+fn all_queries_together_leave_half_of_the_pool_to_a_flush_and_none_waits_for_a_stalled_reader() {
+    for (is_flushing, threads) in [(true, 2), (false, 4)] {
+        let cpu = Arc::new(Stalled::default());
+        let pushdown = Pushdown { filters: "|= `a`".to_owned(), ..Pushdown::default() };
+        let narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(cpu.clone(), move || is_flushing));
+        let mut answers = [(); 10].map(|()| narrowing.clone().send(selected(vec![rows(&[(1, "a")])])));
+        assert!(answers.iter_mut().all(|answer| answer.next().now_or_never().is_none()));
+        assert_eq!(cpu.0.lock().len(), threads);
+        std::iter::from_fn(|| cpu.0.lock().pop()).for_each(|job| job());
+        assert!(answers[9].next().now_or_never().is_some());
+    }
 }
 
 proptest! {

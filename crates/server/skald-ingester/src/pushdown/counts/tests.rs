@@ -36,7 +36,7 @@ fn count(chunks: &[Vec<Entry<'_>>], flushed: i64, elsewhere: TimeRange) -> (Vec<
         counts: Some(CountRequest { borders: vec![Timestamp(10), Timestamp(20)], read_elsewhere }),
         ..Pushdown::default()
     };
-    let narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(Arc::new(InlinePool)));
+    let narrowing = Narrowing::new(pushdown, TimeRange::ALL, QueryPool::new(Arc::new(InlinePool), || false));
     let flushed = FlushedTimes([(labels.clone(), Timestamp(flushed))].into_iter().collect());
     let (counts, rows) = block_on(narrowing.count(chunks.iter().zip(0..).map(selected).collect(), flushed)).expect("the pool runs");
     let left = rows.iter().flat_map(|rows| &rows.streams).flat_map(|stream| &stream.chunks).flat_map(|chunk| chunk.timestamps());
