@@ -42,8 +42,8 @@ chaos: ## Kill, freeze and partition a local cluster under load; fails if an ack
 scale: ## Measure how a cluster shares its work, then run a week with the objects of 1 TB a day; fails if a ratio misses its bound (PARTS=a,b, MEGABYTES=n, HOURS=n, SEED=n, PROGRAMS=folder of built programs).
 	scripts/install/s3-server.sh > /dev/null
 	scripts/install/etcd.sh > /dev/null
-	$(CARGO) build --profile quick $(if $(PROGRAMS),,$(CLUSTER)) --bin bench
-	$(or $(CARGO_TARGET_DIR),target)/quick/bench scale $(if $(PARTS),--parts $(PARTS)) $(if $(MEGABYTES),--megabytes $(MEGABYTES)) $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(if $(PROGRAMS),--programs "$(PROGRAMS)")
+	$(CARGO) build --release $(if $(PROGRAMS),,$(CLUSTER)) --bin bench
+	$(or $(CARGO_TARGET_DIR),target)/release/bench scale $(if $(PARTS),--parts $(PARTS)) $(if $(MEGABYTES),--megabytes $(MEGABYTES)) $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(if $(PROGRAMS),--programs "$(PROGRAMS)")
 
 ui: ## Build the web page from ui/ into crates/server/skald-ui/dist, which is committed and embedded.
 	scripts/ui.sh build

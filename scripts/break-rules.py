@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-BUILD = ["cargo", "test", "-p", "skald-sim", "--test", "suite", "--no-run"]
+BUILD = ["cargo", "test", "--workspace", "--test", "simulation", "--no-run"]
 SCENARIOS = "chaos::scenarios"
 SEEDED = "every_acknowledged_entry"
 SWITCH = "SKALD_BROKEN_RULE"

@@ -21,7 +21,7 @@ pub struct Args {
     /// Decides the fleet's messages, fields and values.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Logs for each cluster of real processes; `sharing` takes twice as much. With fewer than the default, fixed costs may exceed the bounds.
+    /// Logs for each cluster of real processes; `sharing` takes twice as much, and `costs` five times. With fewer than the default, fixed costs may exceed the bounds.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=10_000))]
     megabytes: u64,
     /// Folder with the programs of those clusters. The default is this program's.
@@ -37,13 +37,19 @@ pub struct Args {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Part {
+    /// What distributors send for pushes, and ingesters log.
+    Traffic,
+    /// CPU, memory and requests for a GB.
+    Costs,
     /// What ingesters send for a query.
     Unflushed,
     /// Two compactors against one, and the shares of three queriers.
     Sharing,
+    /// Two compactors that start with a backlog.
+    Backlog,
     /// Merging and placement with 30 ingesters.
     Ingesters,
-    /// The costs of a GB, and many small objects against few large ones.
+    /// Many small objects against few large ones.
     Objects,
     /// A count after each zone has missed some pushes.
     Restart,
@@ -68,12 +74,18 @@ fn measure(args: &Args, report: &mut Report) -> Result<()> {
         check_interrupt()?;
         println!("== {part:?}");
         match part {
+            Part::Traffic => ratios::traffic(trial(), report)?,
+            Part::Costs => {
+                let corpus = &ratios::Corpus::new(args.seed, 5 * args.megabytes);
+                ratios::costs(ratios::Trial { corpus, programs }, report)?;
+            }
             Part::Unflushed => ratios::unflushed(trial(), report)?,
             Part::Sharing => {
                 // The sample that patterns are learned from is not scaled down, and should be the smaller part of their lines.
                 let corpus = &ratios::Corpus::new(args.seed, 2 * args.megabytes);
                 ratios::sharing(ratios::Trial { corpus, programs }, report)?;
             }
+            Part::Backlog => ratios::backlog(trial(), report)?,
             Part::Ingesters => ratios::ingesters(trial(), report)?,
             Part::Objects => ratios::objects(trial(), report)?,
             Part::Restart => ratios::restart(trial(), report)?,

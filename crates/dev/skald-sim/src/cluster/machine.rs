@@ -453,13 +453,15 @@ impl ProcessSetup {
             }
             Role::Compactor => {
                 let ring = self.ring(&seams);
-                let mut compactor = loop {
-                    match SharedCompactor::open(&site, cluster.bucket.clone(), site.catalog_parts(), Some(&ring)).await {
-                        Ok(compactor) => break compactor,
-                        Err(_) => cluster.sleep(Duration::from_secs(5)).await,
+                let opening = async {
+                    loop {
+                        match SharedCompactor::open(&site, cluster.bucket.clone(), site.catalog_parts(), Some(&ring)).await {
+                            Ok(compactor) => break Ok::<_, std::convert::Infallible>(compactor),
+                            Err(_) => cluster.sleep(Duration::from_secs(5)).await,
+                        }
                     }
                 };
-                let _alive = compactor.join(&ring, &self.address, seams.clock.as_ref()).await;
+                let Ok((mut compactor, _alive)) = SharedCompactor::join(opening, &ring, &self.address, seams.clock.as_ref()).await;
                 loop {
                     compactor.run_once().await;
                 }

@@ -196,6 +196,10 @@ impl Turn<'_> {
     /// Runs the first task, and more while there is time and the results are few.
     async fn run(&mut self, tasks: &[Task], deadline: Duration) -> Result<(), Failure> {
         for task in tasks {
+            // Another compactor may have joined since the plan was made.
+            if matches!(task, Task::Window { number, .. } if !(self.compactor.is_mine)(&self.table.id.tenant, *number)) {
+                continue;
+            }
             for slices in task.merges() {
                 let Some(merge) = self.merge(task, slices).await? else { return Ok(()) };
                 self.merges.push(merge);

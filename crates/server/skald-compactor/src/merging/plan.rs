@@ -36,7 +36,7 @@ pub(super) struct Plan {
 /// Merges of one retention class that are published together.
 pub(super) enum Task {
     /// All copies of a window's entries: one merge, or several in time order if its sources do not fit into memory.
-    Window(Vec<Vec<Slice>>),
+    Window { number: u64, merges: Vec<Vec<Slice>> },
     /// Small objects that become one.
     Neighbours(Vec<Slice>),
 }
@@ -44,7 +44,7 @@ pub(super) enum Task {
 impl Task {
     pub(super) fn merges(&self) -> &[Vec<Slice>] {
         match self {
-            Task::Window(merges) => merges,
+            Task::Window { merges, .. } => merges,
             Task::Neighbours(sources) => std::slice::from_ref(sources),
         }
     }

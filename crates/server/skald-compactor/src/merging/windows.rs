@@ -70,16 +70,17 @@ pub(super) fn due(slices: &[&Slice], borders: &[Timestamp], settled: Timestamp, 
     let mut start = Timestamp::MIN;
     // The uploads of `waiting` that end in the window.
     let mut own = 0..0;
-    for (number, window) in windows.iter().enumerate() {
+    for (place, window) in windows.iter().enumerate() {
         own.end += window.len();
         let end = end_of(window[0]).min(settled);
         // A backfill's uploads may span hours. They are not read once more for the few that end here.
         let crossing = waiting[own.end..].iter().filter(|slice| slice.span().start < end).count();
-        if number + 1 < windows.len() && crossing > own.len() && bytes(&waiting[own.clone()]) < rules.target {
+        if place + 1 < windows.len() && crossing > own.len() && bytes(&waiting[own.clone()]) < rules.target {
             continue;
         }
-        if (rules.is_mine)(length.map_or(i64::from(rules.day.0), |length| (end.0 - 1) / length) as u64) {
-            tasks.push(Task::Window(merges(&waiting[own.start..], TimeRange::new(start, end), rules.source_memory)));
+        let number = length.map_or(i64::from(rules.day.0), |length| (end.0 - 1) / length) as u64;
+        if (rules.is_mine)(number) {
+            tasks.push(Task::Window { number, merges: merges(&waiting[own.start..], TimeRange::new(start, end), rules.source_memory) });
         }
         start = end;
         own.start = own.end;

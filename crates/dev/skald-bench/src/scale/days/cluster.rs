@@ -51,6 +51,13 @@ pub struct Process {
     ring: Ring,
 }
 
+impl Process {
+    /// 0 if it has no such metric without labels.
+    pub fn metric(&self, name: &str) -> u64 {
+        self.site.metrics.encode().lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
+    }
+}
+
 #[derive(Clone)]
 pub struct QuerierProcess {
     pub heap: Heap,
@@ -93,8 +100,7 @@ impl Cluster {
 
     /// The sum of a metric without labels over all processes.
     pub fn total(&self, metric: &str) -> u64 {
-        let of_page = |page: String| page.lines().find_map(|line| line.strip_prefix(metric)?.trim().parse::<u64>().ok());
-        self.processes.iter().filter_map(|process| of_page(process.site.metrics.encode())).sum()
+        self.processes.iter().map(|process| process.metric(metric)).sum()
     }
 
     fn add_process(&mut self, role: Mode) -> Result<Process> {
@@ -150,8 +156,9 @@ impl Cluster {
 
     async fn start_compactor(&mut self, process: Process) -> Result<()> {
         let Process { name, site, ring, .. } = process;
-        let mut compactor = SharedCompactor::open(&site, self.bucket.clone(), site.catalog_parts(), Some(&ring)).await?;
-        self.announcements.push(compactor.join(&ring, &name, site.seams.clock.as_ref()).await);
+        let opening = SharedCompactor::open(&site, self.bucket.clone(), site.catalog_parts(), Some(&ring));
+        let (mut compactor, announcement) = SharedCompactor::join(opening, &ring, &name, site.seams.clock.as_ref()).await?;
+        self.announcements.push(announcement);
         let runs = async move {
             loop {
                 compactor.run_once().await;
@@ -176,7 +183,7 @@ impl Cluster {
     }
 }
 
-/// The defaults, but for sizes. Caches are small enough to fill on the first day, so that only other growth shows.
+/// The defaults, but for sizes. Caches are small enough to fill in the first days, so that only other growth shows.
 fn scaled_config(role: Mode) -> Config {
     let mut config = Config::defaults(role, ByteSize::gib(4));
     config.storage.url = Some("s3://logs/skald".to_owned());
@@ -184,7 +191,7 @@ fn scaled_config(role: Mode) -> Config {
     config.storage.cache_size = Some(ByteSize(0));
     config.storage.upload_target_size = ByteSize(1);
     config.querier.fragment_min_size = ByteSize(MERGED_BYTES / 4);
-    config.querier.footer_cache_size = ByteSize::mib(16);
+    config.querier.footer_cache_size = ByteSize::mib(8);
     config.querier.filter_cache_size = ByteSize::mib(1);
     config.querier.result_cache_size = ByteSize::mib(1);
     match role {

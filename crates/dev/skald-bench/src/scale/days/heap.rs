@@ -42,6 +42,10 @@ impl Heap {
         self.with_usage(|usage| usage.peak.replace(usage.bytes.get())) as f64 / f64::from(1 << 20)
     }
 
+    pub fn held_mib(self) -> f64 {
+        self.with_usage(|usage| usage.bytes.get()) as f64 / f64::from(1 << 20)
+    }
+
     fn add(self, bytes: isize) {
         self.with_usage(|usage| {
             usage.bytes.set(usage.bytes.get() + bytes);

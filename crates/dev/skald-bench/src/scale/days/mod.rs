@@ -32,6 +32,12 @@ const ENTRIES_A_DAY: u64 = 8640;
 const BACKLOG_MINUTES_MAX: f64 = 90.0 + 60.0 + 10.0;
 /// From this day on, replaced files are deleted as fast as they come.
 const STEADY_DAY: usize = 3;
+const CACHES: [&str; 4] = [
+    "skald_store_footer_cache_bytes",
+    "skald_store_index_cache_bytes",
+    "skald_store_filter_cache_bytes",
+    "skald_querier_result_cache_bytes",
+];
 const ROLES: [(Mode, &str); 3] = [(Mode::Ingester, "an ingester"), (Mode::Querier, "a querier"), (Mode::Compactor, "the compactor")];
 
 /// A table's live objects and records.
@@ -68,10 +74,9 @@ pub fn run(seed: u64, sets: u32, hours: u32, report: &mut Report) -> Result<()> 
 
 /// Refreshes a dashboard and looks at the bucket every hour, and prints a row for each day.
 async fn watch(cluster: &Cluster, clients: &Clients, clock: &dyn Clock, hours: u32, report: &mut Report) -> Result<()> {
-    println!(
-        "| hours | uploads | merged objects | most unmerged | peak heap, MiB: ingester | querier | compactor | requests | CPU seconds |"
-    );
-    println!("|---|---|---|---|---|---|---|---|---|");
+    print!("| hours | uploads | merged objects | most unmerged | peak heap, MiB: ingester | querier | compactor ");
+    println!("| querier at rest | its caches | requests | CPU seconds |");
+    println!("{}|", "|---".repeat(11));
     let begun = clock.monotonic();
     let mut tables = BTreeMap::<Day, TableState>::new();
     let mut days = Vec::new();
@@ -128,7 +133,11 @@ fn print_row(cluster: &Cluster, hour: u32, merged: usize, peaks: &Peaks) {
     let uploads = uploads(cluster);
     let requests = cluster.bucket.requests.load(Ordering::Relaxed);
     let seconds = cpu_seconds(std::process::id()).expect("it runs");
-    println!("| {hour} | {uploads} | {merged} | {backlog} | {ingester:.2} | {querier:.0} | {compactor:.0} | {requests} | {seconds:.0} |");
+    let asked = cluster.processes.iter().find(|process| process.role == Mode::Querier).expect("there are queriers");
+    let at_rest = asked.heap.held_mib();
+    let cached = CACHES.map(|cache| asked.metric(cache)).iter().sum::<u64>() as f64 / f64::from(1 << 20);
+    print!("| {hour} | {uploads} | {merged} | {backlog} | {ingester:.2} | {querier:.0} | {compactor:.0} ");
+    println!("| {at_rest:.1} | {cached:.1} | {requests} | {seconds:.0} |");
 }
 
 fn report_peaks(days: &[Peaks], uploads_a_minute: f64, report: &mut Report) {

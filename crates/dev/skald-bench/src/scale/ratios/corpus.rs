@@ -2,7 +2,7 @@
 
 use super::question::{Kind, Question};
 use integration_tests::{now_ns, protobuf};
-use skald_model::{Day, Timestamp};
+use skald_model::{Day, Labels, Timestamp};
 use skald_testkit::fleet::{self, Entry};
 use std::collections::BTreeMap;
 
@@ -27,6 +27,31 @@ impl Corpus {
         let entries: Vec<Entry> = fleet::entries(seed, day, 24 * count).take(count as usize).collect();
         let pushes = entries.chunks(entries.len().div_ceil(PUSHES)).map(push).collect();
         Corpus { pushes, bytes: entries.iter().map(Entry::bytes).sum::<usize>() as f64, start: day.start(), entries }
+    }
+
+    /// All entries in pushes of about so many bytes. Each has those of one node, as an agent's does.
+    pub fn pushes_of(&self, bytes: usize) -> Vec<Vec<u8>> {
+        let mut pushes = Vec::new();
+        let mut batches = BTreeMap::<usize, Vec<&Entry>>::new();
+        for entry in &self.entries {
+            let batch = batches.entry(entry.node).or_default();
+            batch.push(entry);
+            if batch.len() * fleet::ENTRY_BYTES as usize >= bytes {
+                pushes.push(push(batch.drain(..)));
+            }
+        }
+        pushes.extend(batches.into_values().filter(|batch| !batch.is_empty()).map(push));
+        pushes
+    }
+
+    /// Pushes in which the entries of each stream are dealt out to 16.
+    pub fn last_tenth_in_many_streams(&self) -> Vec<Vec<u8>> {
+        let mut entries = self.entries[self.entries.len() * 9 / 10..].to_vec();
+        for (number, entry) in entries.iter_mut().enumerate() {
+            let part = (number % 16).to_string();
+            entry.labels = Labels::from_pairs(entry.labels.iter().chain([("part", part.as_str())])).expect("the name is new");
+        }
+        entries.chunks(self.entries.len().div_ceil(PUSHES)).map(push).collect()
     }
 
     pub fn count(&self) -> Question {
@@ -57,7 +82,7 @@ impl Corpus {
             self.question("a search", Kind::Lines, format!("{ALL} |~ `{RARE}`"), is_rare),
             self.id(),
             by_label("facets", Kind::Facets, "namespace", "team-1"),
-            by_label("patterns", Kind::Patterns, "app", "ingress-nginx"),
+            by_label("patterns", Kind::Patterns, "cluster", "prod"),
             by_label("an export", Kind::Export, "namespace", "team-1"),
         ]
     }
@@ -73,7 +98,7 @@ fn is_rare(entry: &Entry) -> bool {
     entry.line.as_bytes().windows(10).any(is_match)
 }
 
-fn push(entries: &[Entry]) -> Vec<u8> {
+fn push<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Vec<u8> {
     let mut streams = BTreeMap::<String, Vec<_>>::new();
     for Entry { labels, timestamp, line, metadata, .. } in entries {
         streams.entry(labels.to_string()).or_default().push(protobuf::entry(timestamp.0, line, metadata.clone()));

@@ -1,18 +1,23 @@
 //! Ratios of clusters of real processes, with etcd and an S3 server. Each gets an hour of logs. Where that must make many objects,
 //! their sizes are scaled down.
 
+mod chart;
 mod corpus;
+mod costs;
 mod question;
 mod site;
+mod usage;
 
 pub use corpus::Corpus;
+pub use costs::{costs, traffic};
 
 use crate::Result;
 use crate::scale::Report;
-use integration_tests::{Cluster, Exchange, Server, ThreadTimes, memory_mib, until};
+use integration_tests::{Cluster, Exchange, Server, ThreadTimes, until};
 use question::Question;
-use site::{Route, Site, cpu, total, wait};
+use site::{Route, Site, total, wait};
 use std::path::Path;
+use usage::Usage;
 
 /// The default sizes of a generation and of a merged object.
 const GENERATION: u64 = 128 << 20;
@@ -39,7 +44,7 @@ pub fn unflushed(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     let corpus = trial.corpus;
     let site = Site::start(trial, 12, WHOLE_HOUR)?;
     site.push(&corpus.pushes)?;
-    for (question, bound) in [(corpus.last_lines(), 0.02), (corpus.id(), 0.02), (corpus.count(), 0.1)] {
+    for (question, bound) in [(corpus.last_lines(), 0.02), (corpus.id(), 0.02), (corpus.count(), 0.01)] {
         let before = site.ingester_bytes();
         site.with_queriers(1, Route::Direct, |queriers| question.ask(&queriers[0]))?;
         let moved = site.ingester_bytes() - before;
@@ -79,6 +84,17 @@ pub fn sharing(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     })
 }
 
+/// No compactor has seen the uploads before these two start.
+pub fn backlog(trial: Trial<'_>, report: &mut Report) -> Result<()> {
+    let site = Site::start(trial, 3, GENERATION / SCALE)?;
+    site.load()?;
+    let (compactors, _) = site.merge(2, MERGED / SCALE, Route::Direct)?;
+    let written = compactors.iter().map(|compactor| compactor.metric("skald_compactor_merge_written_bytes_total"));
+    let share = written.fold(0.0, f64::max) / count(&site, trial.corpus)?.stored_bytes;
+    report.check("a backlog at their start: bytes merged by the busier of two compactors ÷ all", share, 0.6);
+    Ok(())
+}
+
 pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     let mut site = Site::start(trial, 30, GENERATION / SCALE)?;
     site.load()?;
@@ -87,13 +103,16 @@ pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     let stored = count(&site, trial.corpus)?.stored_bytes;
     report.check("merging for 30 ingesters: bytes written ÷ final bytes", written(&exchanges, "/merged/") / stored, 1.2);
     let read = read(&exchanges, "/incoming/") + read(&exchanges, "/merged/");
-    report.check("merging for 30 ingesters: bytes read ÷ final bytes", read / stored, 4.0);
+    report.note("merging for 30 ingesters: bytes read ÷ final bytes", read / stored);
+    // Not by the final bytes, or better compression of merged objects would count as a miss.
+    report.check("merging for 30 ingesters: bytes read ÷ uploaded", read / Usage::of(&site.cluster.ingesters).uploaded_bytes, 1.35);
 
     // Twice the mean rate of 1 TB a day.
     site.start_distributor(&[("limits_config.ingestion_rate_mb", &24)])?;
     let appended = || site.cluster.ingesters.iter().map(|ingester| ingester.metric("skald_ingester_appended_bytes_total"));
     let before: Vec<f64> = appended().collect();
-    site.push(&trial.corpus.pushes[trial.corpus.pushes.len() * 9 / 10..])?;
+    // A stream is never split. With the few of one fleet, the figure would only show where the largest happen to fall.
+    site.push(&trial.corpus.last_tenth_in_many_streams())?;
     let taken: Vec<f64> = appended().zip(before).map(|(now, before)| now - before).filter(|bytes| *bytes > 0.0).collect();
     let mean = taken.iter().sum::<f64>() / taken.len() as f64;
     let name = format!("bytes of the busiest ingester ÷ the mean of the tenant's {}", taken.len());
@@ -102,7 +121,7 @@ pub fn ingesters(trial: Trial<'_>, report: &mut Report) -> Result<()> {
 }
 
 pub fn objects(trial: Trial<'_>, report: &mut Report) -> Result<()> {
-    let of_one = large_objects(trial, report)?.memory;
+    let of_one = count_one_upload_of_each_zone(trial)?.memory;
     // About 1,600 uploads for 100 MB.
     let site = Site::start(trial, 12, 330 << 10)?;
     site.load()?;
@@ -115,27 +134,14 @@ pub fn objects(trial: Trial<'_>, report: &mut Report) -> Result<()> {
     report.check("the same after merging them", merged.memory / of_one, 3.0);
     let chain = read(&exchanges, "chain/") + written(&exchanges, "chain/");
     report.check("merging them: bytes of the hash chain moved ÷ final bytes", chain / merged.stored_bytes, 0.3);
-    report.note("merging them: the compactor's peak memory, MiB", peak_mib(&compactors[0]));
+    report.note("merging them: the compactor's peak memory, MiB", Usage::of(&compactors).peak_mib);
     Ok(())
 }
 
-/// Notes the costs of objects of their real size. Returns a count from before the merge.
-fn large_objects(trial: Trial<'_>, report: &mut Report) -> Result<Counted> {
-    let corpus = trial.corpus;
-    let gigabytes = corpus.bytes / 1e9;
+fn count_one_upload_of_each_zone(trial: Trial<'_>) -> Result<Counted> {
     let site = Site::start(trial, 3, WHOLE_HOUR)?;
     site.load()?;
-    report.note("CPU seconds for a GB: the distributor", cpu(&site.cluster.distributors[0]) / gigabytes);
-    report.note("CPU seconds for a GB: all ingesters", site.cluster.ingesters.iter().map(cpu).sum::<f64>() / gigabytes);
-    let unmerged = count(&site, corpus)?;
-    let (compactors, seconds) = site.merge(1, MERGED, Route::Direct)?;
-    report.note("CPU seconds for a GB: the compactor", seconds / gigabytes);
-    let seconds = site.with_queriers(1, Route::Direct, |queriers| seconds_for(&corpus.scan(), queriers))?;
-    report.note("CPU seconds for a GB: a regular expression on every line", seconds[0] / gigabytes);
-    report.note("uploaded ÷ pushed bytes", unmerged.stored_bytes / corpus.bytes);
-    report.note("merged ÷ pushed bytes", count(&site, corpus)?.stored_bytes / corpus.bytes);
-    report.note("merging one upload of each zone: the compactor's peak memory, MiB", peak_mib(&compactors[0]));
-    Ok(unmerged)
+    count(&site, trial.corpus)
 }
 
 pub fn restart(trial: Trial<'_>, report: &mut Report) -> Result<()> {
@@ -175,10 +181,6 @@ fn seconds_for(question: &Question, queriers: &[Server]) -> Result<Vec<f64>> {
     let before: Vec<ThreadTimes> = times().collect();
     question.ask(&queriers[0])?;
     Ok(times().zip(&before).map(|(now, before)| now.seconds_since(before)).collect())
-}
-
-fn peak_mib(server: &Server) -> f64 {
-    memory_mib(server.pid(), "VmHWM").expect("it runs") as f64
 }
 
 fn read(exchanges: &[Exchange], folder: &str) -> f64 {

@@ -1,8 +1,12 @@
-//! A cluster in three zones whose queriers and compactors are started for one measurement each.
+//! A cluster in three zones, configured by the chart. Its queriers and compactors are started for one measurement each.
 
-use super::Trial;
+use super::chart::Chart;
+use super::usage::Usage;
+use super::{GENERATION, Trial};
 use crate::{Result, check_interrupt};
-use integration_tests::{Cluster, FaultProxy, GENEROUS, Server, Wires, cpu_seconds};
+use integration_tests::{Cluster, FaultProxy, GENEROUS, Server, Wires, cpu_seconds, now_ns};
+use serde_json::{Value, json};
+use skald_testkit::S3Server;
 use std::time::{Duration, Instant};
 
 /// Compactors that have published nothing in so many runs have nothing left.
@@ -16,6 +20,7 @@ type Settings<'a> = [(&'a str, &'a dyn ToString)];
 
 pub struct Site<'a> {
     trial: Trial<'a>,
+    chart: Chart,
     pub cluster: Cluster,
     /// Before the ingesters.
     wires: Wires,
@@ -36,14 +41,15 @@ impl<'a> Site<'a> {
     pub fn start(trial: Trial<'a>, ingesters: usize, generation_bytes: u64) -> Result<Self> {
         let cluster = Cluster::prepared(|server| server, "").ok_or(crate::cluster::NO_ETCD)?;
         let proxy = FaultProxy::start(&cluster.s3.endpoint());
-        let mut site = Site { trial, cluster, wires: Wires::default(), proxy, generation_bytes };
-        let settings: &Settings<'_> = &[
-            ("ring.instance_addr", &Wires::HOST),
+        let chart = Chart::render(&values(&cluster)?)?;
+        let mut site = Site { trial, chart, cluster, wires: Wires::default(), proxy, generation_bytes };
+        let scaled: &Settings<'_> = &[
             ("ingester.generation.target_size", &generation_bytes),
             ("ingester.generation.max_sealed", &64),
             ("storage.upload_target_size", &(generation_bytes / 16).max(64 << 10)),
-            ("storage.upload_max_delay", &"15m"),
         ];
+        let wired: &Settings<'_> = &[("ring.instance_addr", &Wires::HOST)];
+        let settings = &[wired, if generation_bytes == GENERATION { &[] } else { scaled }].concat();
         site.cluster.ingesters = site.start_processes("skald-ingester", ingesters, Route::Direct, settings)?;
         site.cluster.ingesters.iter().for_each(|ingester| site.wires.lay(ingester.grpc_port()));
         site.start_distributor(&[])?;
@@ -99,7 +105,8 @@ impl<'a> Site<'a> {
     /// Gives `measure` new queriers, whose caches are empty.
     pub fn with_queriers<T>(&self, count: usize, route: Route, measure: impl FnOnce(&[Server]) -> Result<T>) -> Result<T> {
         let window_bytes = (self.generation_bytes / 8).min(16 * MIB);
-        let queriers = self.start_processes("skald-querier", count, route, &[("querier.fragment_min_size", &window_bytes)])?;
+        let settings: &Settings<'_> = &[("querier.fragment_min_size", &window_bytes), ("storage.cache_size", &0)];
+        let queriers = self.start_processes("skald-querier", count, route, settings)?;
         // They announce themselves to each other after they are ready.
         std::thread::sleep(Duration::from_secs(count as u64 - 1));
         self.proxy.take_exchanges();
@@ -108,14 +115,15 @@ impl<'a> Site<'a> {
         measured
     }
 
-    /// Indexes and seals the uploads, as a compactor does while they wait for their copies.
-    pub fn seal(&self) -> Result<()> {
+    /// Indexes and seals the uploads, as a compactor does while they wait for their copies. Returns what that took.
+    pub fn seal(&self) -> Result<Usage> {
         let settings: &Settings<'_> = &[("compactor.compaction_interval", &format!("{RUN:?}")), ("storage.upload_max_delay", &"7d")];
         let compactors = self.start_processes("skald-compactor", 1, Route::Direct, settings)?;
         let uploads = self.uploads();
         wait("all uploads are sealed", || Ok(total(&compactors, "skald_compactor_sealed_objects_total") >= uploads))?;
+        let usage = Usage::of(&compactors);
         stop(compactors);
-        Ok(())
+        Ok(usage)
     }
 
     /// Merges all uploads into objects of `target` bytes. Returns the compactors, and the CPU seconds that the busiest took.
@@ -159,15 +167,15 @@ impl<'a> Site<'a> {
         let mut servers = Vec::new();
         for number in 0..count {
             let common: &Settings<'_> = &[
-                ("auth_enabled", &false),
-                ("memory_limit", &"8GB"),
                 ("server.cpu_threads", &2),
-                ("ring.instance_availability_zone", &format!("zone-{}", number % 3)),
+                ("ring.instance_id", &format!("{program}-{number}")),
+                ("ring.instance_addr", &"127.0.0.1"),
+                ("ring.peers", &"[]"),
                 ("storage.s3.endpoint", &endpoint),
                 ("storage.metadata_service", &false),
-                ("storage.cache_size", &0),
             ];
-            let mut server = self.cluster.process(program, number, GENEROUS).on_one_port();
+            let mut server = self.chart.process(program, number)?.on_one_port();
+            server = server.variable("AWS_ACCESS_KEY_ID", S3Server::ACCESS_KEY).variable("AWS_SECRET_ACCESS_KEY", S3Server::SECRET_KEY);
             for (key, value) in common.iter().chain(settings) {
                 server = server.variable(&format!("SKALD_{}", key.to_uppercase().replace('.', "__")), &value.to_string());
             }
@@ -180,6 +188,15 @@ impl<'a> Site<'a> {
         servers.iter().for_each(Server::wait_until_ready);
         Ok(servers)
     }
+}
+
+/// For the chart. The rate limits let an hour of logs arrive at once.
+fn values(cluster: &Cluster) -> Result<Value> {
+    let prefix = format!("scale-{}", now_ns());
+    let mut config: Value = serde_saphyr::from_str(GENEROUS)?;
+    config["storage"] = json!({"url": format!("s3://logs/{prefix}")});
+    config["ring"] = json!({"endpoints": [format!("http://127.0.0.1:{}", cluster.etcd.port())], "prefix": prefix});
+    Ok(json!({"topology": "cluster", "size": "large", "ingester": {"zones": ["a", "b", "c"]}, "config": config}))
 }
 
 pub fn total(servers: &[Server], metric: &str) -> f64 {

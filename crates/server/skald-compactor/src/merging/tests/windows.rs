@@ -10,6 +10,7 @@ use skald_store::hash_chain::{Reason, Snapshot, verify};
 use skald_store::manifest::ABANDONED_AFTER;
 use skald_store::{Fault, Operation, Publisher};
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A line of each of eight streams every ten seconds.
 fn traffic(minutes: Range<i64>) -> Vec<Entry> {
@@ -117,6 +118,22 @@ fn two_compactors_do_half_each_and_repeat_no_merge_after_a_lost_race() {
     assert!(bucket.files("index") > bucket.files("manifest"), "there was a race");
     assert_eq!(bucket.files("merged"), bucket.live().len());
     assert!(compactors.iter().all(|compactor| compactor.metrics.merge_written_bytes.get() * 10 <= bucket.live_bytes() * 6));
+    bucket.check(&all);
+}
+
+#[test]
+fn a_compactor_that_joins_during_a_turn_is_left_its_windows() {
+    let (bucket, all) = Bucket::with_traffic(40);
+    let compactors = Arc::new(AtomicU64::new(1));
+    let known = compactors.clone();
+    let mut first = bucket.compactor();
+    first.share_work(Arc::new(move |_, number| number % known.load(Ordering::Relaxed) == 0));
+    let run = bucket.stall(&first, 0);
+    compactors.store(2, Ordering::Relaxed);
+    bucket.store.release();
+    bucket.run(run);
+    assert_eq!(bucket.windows(), [(0, 0), (2, 2)]);
+    bucket.run(bucket.half(1).merge_objects(Duration::MAX));
     bucket.check(&all);
 }
 
