@@ -39,9 +39,10 @@ pub fn open(input: Box<dyn Read + Send>, encoding: Option<&'static Encoding>, ca
     lines.reader.consume(mark_len);
     if encoding == UTF_16LE || encoding == UTF_16BE {
         // In the others, a byte 0x0A always ends a line.
-        return Ok(buffered(Box::new(DecodeReaderBytesBuilder::new().encoding(Some(encoding)).build(lines.reader))));
+        let as_utf8 = buffered(Box::new(DecodeReaderBytesBuilder::new().encoding(Some(encoding)).build(lines.reader)));
+        return Ok(Lines { file_encoding: encoding, ..as_utf8 });
     }
-    Ok(Lines { encoding, ..lines })
+    Ok(Lines { encoding, file_encoding: encoding, ..lines })
 }
 
 /// A log begins with ASCII, which has a zero beside each character in UTF-16.
@@ -79,6 +80,8 @@ pub fn encoding_named(name: &str) -> Result<&'static Encoding, String> {
 pub struct Lines<R> {
     reader: R,
     encoding: &'static Encoding,
+    /// Differs if the reader converts it.
+    file_encoding: &'static Encoding,
     /// Whether a carriage return ends a line too.
     ends_at_return: bool,
     /// Whether the buffer is known to hold all of the input.
@@ -124,7 +127,7 @@ impl Read for PendingError {
 
 impl<R: BufRead> Lines<R> {
     pub fn new(reader: R) -> Self {
-        Lines { reader, encoding: UTF_8, ends_at_return: false, is_all_buffered: false, line: Vec::new(), number: 0 }
+        Lines { reader, encoding: UTF_8, file_encoding: UTF_8, ends_at_return: false, is_all_buffered: false, line: Vec::new(), number: 0 }
     }
 
     /// Lets carriage returns end lines, if the buffered input has one and no newline. A live pipe shows too little for that.
@@ -135,6 +138,16 @@ impl<R: BufRead> Lines<R> {
         let head = self.peek()?;
         self.ends_at_return = !head.contains(&b'\n') && head.trim_ascii_end().contains(&b'\r');
         Ok(self)
+    }
+
+    pub fn file_encoding(&self) -> &'static Encoding {
+        self.file_encoding
+    }
+
+    /// Whether the buffered input is UTF-8, apart from a character that its end cuts off.
+    pub fn begins_as_utf8(&mut self) -> bool {
+        self.file_encoding == UTF_8
+            && self.peek().is_ok_and(|head| str::from_utf8(head).err().is_none_or(|error| error.error_len().is_none()))
     }
 
     pub fn reader(&self) -> &R {

@@ -6,6 +6,7 @@ use super::client::{Client, ClientError};
 use super::console::Console;
 use super::error::CliError;
 use clap::{ArgGroup, Subcommand};
+use encoding_rs::Encoding;
 use http::Method;
 use serde::Deserialize;
 use serde_json::Value;
@@ -32,6 +33,9 @@ pub enum TablesCommand {
         /// Find a row by this column of IP addresses or prefixes instead. The longest prefix wins.
         #[arg(long, group = "found_by", value_name = "COLUMN")]
         network: Option<String>,
+        /// Encoding of a file without a byte order mark, such as cp949 or shift_jis [default: UTF-8, UTF-16 or Windows-1252].
+        #[arg(long, value_name = "NAME", value_parser = super::lines::encoding_named)]
+        encoding: Option<&'static Encoding>,
     },
     /// List the tables.
     List,
@@ -73,8 +77,9 @@ struct Table {
 /// See [`CliError`].
 pub fn run(client: &Client, command: &TablesCommand, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     match command {
-        TablesCommand::Put { name, file, key_columns, network } => {
-            let csv = read(file, console).map_err(|source| CliError::File { path: file.clone(), source })?;
+        TablesCommand::Put { name, file, key_columns, network, encoding } => {
+            let csv = read(file, console).and_then(|csv| to_utf8(csv, *encoding));
+            let csv = csv.map_err(|source| CliError::File { path: file.clone(), source })?;
             let key = [("key", key_columns), ("network", network)].into_iter().filter_map(|(kind, value)| Some((kind, value.clone()?)));
             let answered = client.put_csv(&format!("{PATH}/{name}"), &Vec::from_iter(key), &csv, console)?;
             show(serde_json::from_slice(&answered.body).map_err(ClientError::Answer)?, cli, console)
@@ -103,6 +108,17 @@ fn read(path: &Path, console: &mut Console) -> io::Result<Vec<u8>> {
     if csv.len() > CSV_BYTES_MAX { Err(io::Error::other(LookupError::TooLarge)) } else { Ok(csv) }
 }
 
+/// Without an `encoding`, the server tells it from the bytes.
+fn to_utf8(csv: Vec<u8>, encoding: Option<&'static Encoding>) -> io::Result<Vec<u8>> {
+    let Some(encoding) = encoding else { return Ok(csv) };
+    let (text, encoding, is_malformed) = encoding.decode(&csv);
+    if is_malformed {
+        let line = 1 + text.lines().take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER)).count();
+        return Err(io::Error::other(format!("line {line} is not {}; check --encoding", encoding.name())));
+    }
+    Ok(text.into_owned().into_bytes())
+}
+
 fn show(table: Value, cli: &Cli, console: &mut Console) -> Result<(), CliError> {
     if cli.output.output == OutputMode::Jsonl {
         return console.data(&format!("{table}\n"));
@@ -112,4 +128,19 @@ fn show(table: Value, cli: &Cli, console: &mut Console) -> Result<(), CliError> 
     let kind = if network { "network" } else { "key" };
     let content = error.unwrap_or_else(|| format!("{rows} rows\t{kind}={}\tcolumns={}", key.join(","), columns.join(",")));
     console.data(&format!("{name}\t{updated}\t{content}\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use encoding_rs::{EUC_KR, UTF_8};
+
+    #[test]
+    fn a_table_is_converted_from_its_encoding_or_refused_with_the_line() {
+        let text = "id,name\n1,이름\n";
+        let korean = EUC_KR.encode(text).0.into_owned();
+        assert_eq!(to_utf8(korean.clone(), Some(EUC_KR)).unwrap(), text.as_bytes());
+        assert_eq!(to_utf8(format!("\u{feff}{text}").into(), Some(EUC_KR)).unwrap(), text.as_bytes());
+        assert_eq!(to_utf8(korean, Some(UTF_8)).unwrap_err().to_string(), "line 2 is not UTF-8; check --encoding");
+    }
 }

@@ -65,6 +65,9 @@ pub struct FileImportArgs {
     /// Encoding of files without a byte order mark, such as windows-1252 or shift_jis [default: UTF-8].
     #[arg(long, value_name = "NAME", value_parser = crate::cli::lines::encoding_named)]
     pub encoding: Option<&'static encoding_rs::Encoding>,
+    /// Store lines with bytes that are not of the encoding, with U+FFFD in their place, instead of leaving them out.
+    #[arg(long)]
+    pub replace_invalid: bool,
 }
 
 /// What to read from the source.

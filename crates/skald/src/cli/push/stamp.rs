@@ -1,4 +1,4 @@
-use super::line_time::{self, Context, DateOrder, Form, Unread};
+use super::line_time::{self, Context, DateOrder, Form, Rules, Unread};
 use super::ties::TieBreaker;
 use crate::cli::json_object::Members;
 use jiff::tz::TimeZone;
@@ -40,7 +40,7 @@ pub struct Stamper {
     parse: bool,
     zone: TimeZone,
     zone_used: Cell<bool>,
-    is_legacy: bool,
+    rules: Rules,
     order_of_dates: Option<DateOrder>,
     proven_orders: [Cell<bool>; 3],
     needs_date_order: bool,
@@ -65,7 +65,7 @@ impl Stamper {
             parse,
             zone,
             zone_used: Cell::new(false),
-            is_legacy: false,
+            rules: Rules::Current,
             order_of_dates,
             proven_orders: Default::default(),
             needs_date_order: false,
@@ -84,9 +84,8 @@ impl Stamper {
         Stamper { ties: TieBreaker::new(times_max), ..self }
     }
 
-    /// Sets [`Context::is_legacy`].
-    pub fn legacy(self, is_legacy: bool) -> Self {
-        Stamper { is_legacy, ..self }
+    pub fn by_rules(self, rules: Rules) -> Self {
+        Stamper { rules, ..self }
     }
 
     /// Learns what `head`, the beginning of a file, shows.
@@ -120,7 +119,7 @@ impl Stamper {
         };
         (self.form, self.surveyed) = (survey.form, survey.lines);
         self.proven_orders = Default::default();
-        self.needs_date_order = survey.needs_date_order && !self.is_legacy;
+        self.needs_date_order = survey.needs_date_order && self.rules != Rules::Legacy;
         self.has_numbers = None;
         Ok(())
     }
@@ -136,7 +135,7 @@ impl Stamper {
             before: self.base,
             reading: None,
             zone_used: Some(&self.zone_used),
-            is_legacy: self.is_legacy,
+            rules: self.rules,
         };
         let found = self.parse.then(|| if self.surveyed > 0 { self.form.time(line, &context) } else { self.form.learn(line, &context) });
         self.surveyed = self.surveyed.saturating_sub(1);
@@ -200,7 +199,7 @@ impl Stamper {
     /// Whether `at` comes from a bare number that does not fit the written dates before it.
     fn is_id(&self, line: &str, at: Timestamp) -> bool {
         let is_far = self.base.is_some_and(|base| base.0.abs_diff(at.0) > NUMBER_APART_MAX);
-        is_far && !self.is_legacy && self.has_numbers == Some(false) && line_time::begins_with_number(line)
+        is_far && self.rules != Rules::Legacy && self.has_numbers == Some(false) && line_time::begins_with_number(line)
     }
 
     fn context(&self, now: Timestamp) -> Context<'_> {
@@ -213,7 +212,7 @@ impl Stamper {
             before: self.base,
             reading: None,
             zone_used: Some(&self.zone_used),
-            is_legacy: self.is_legacy,
+            rules: self.rules,
         }
     }
 

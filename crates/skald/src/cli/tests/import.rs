@@ -5,6 +5,7 @@ mod fake_loki;
 mod files;
 mod history;
 mod limits;
+mod quiet;
 
 use super::*;
 use fake_loki::{FakeLoki, Stored};

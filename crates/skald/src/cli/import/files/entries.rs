@@ -1,11 +1,12 @@
 //! Reads the entries of one file. A file is a row of records: its lines, or the objects in a document of JSON.
 
-use super::documents;
-use super::format::{Decoder, Fault, Metadata, Options, Rules};
+use super::format::{Decoder, Emit, Fault, Metadata, Options, Rules};
 use super::inputs::Input;
+use super::{documents, undecoded};
 use crate::cli::import::report::Report;
 use crate::cli::lines::{self, LINE_LEN_MAX, Line, Lines};
 use crate::cli::push::count;
+use encoding_rs::{Encoding, UTF_8};
 use jiff::tz::TimeZone;
 use skald_model::{Labels, Timestamp};
 use std::io::{self, Read};
@@ -55,11 +56,15 @@ impl From<io::Error> for Stop {
 
 /// Gives `sink` the entries in `bytes`, the content of `input`. The same file always gives the same entries.
 pub fn read(options: &Options, input: &Input, bytes: Box<dyn Read + Send>, rules: Rules, now: Timestamp, sink: &mut dyn Sink) -> Outcome {
+    let replaces_invalid = options.replaces_invalid || rules != Rules::Current;
     let open = || -> Result<_, String> {
         let failed = |error: io::Error| unreadable(&error, 0, "line");
         let lines = lines::open(bytes, options.encoding, READ_LEN).map_err(failed)?;
         let lines = if rules == Rules::Legacy { lines } else { lines.filled() };
         let mut lines = lines.detecting_returns().map_err(failed)?;
+        if !replaces_invalid && !lines.begins_as_utf8() && undecoded::shows_wrong_encoding(&lines.head().map_err(failed)?) {
+            return Err(undecoded::advice(lines.file_encoding()));
+        }
         let decoder = Decoder::new(options, input, &lines.head().map_err(failed)?, rules, now)?;
         Ok((lines, decoder))
     };
@@ -67,7 +72,17 @@ pub fn read(options: &Options, input: &Input, bytes: Box<dyn Read + Send>, rules
         Ok(opened) => opened,
         Err(why) => return Outcome::refused(why),
     };
-    let mut reading = Reading { decoder, sink, records: 0, lost: Faulty::default(), doubtful: Faulty::default() };
+    let encoding = lines.file_encoding();
+    let mut reading = Reading {
+        decoder,
+        sink,
+        encoding,
+        replaces_invalid,
+        may_be_undecoded: encoding != UTF_8,
+        records: 0,
+        lost: Faulty::default(),
+        doubtful: Faulty::default(),
+    };
     let unit = if reading.decoder.layout().is_some() { "record" } else { "line" };
     let failure = match reading.read_records(lines) {
         Ok(()) => reading.finish().err(),
@@ -106,6 +121,10 @@ impl Outcome {
 struct Reading<'a, 's> {
     decoder: Decoder<'a>,
     sink: &'s mut dyn Sink,
+    encoding: &'static Encoding,
+    replaces_invalid: bool,
+    /// In a file that is sound UTF-8, a replacement character is its writer's.
+    may_be_undecoded: bool,
     records: u64,
     /// Records that were left out.
     lost: Faulty,
@@ -134,11 +153,24 @@ impl Reading<'_, '_> {
         if !self.sink.begin_record(self.records + 1, record.len()) {
             return Err(Stop::Asked);
         }
-        let mut decoded = self.decoder.decode(record, &mut |labels, at, line, metadata| self.sink.add(labels, at, line, metadata));
-        if decoded.is_ok() && has_replaced_bytes {
+        self.may_be_undecoded |= has_replaced_bytes;
+        let mut decoded = self.emit(|decoder, emit| decoder.decode(record, emit));
+        if decoded.is_ok() && self.replaces_invalid && self.may_be_undecoded && undecoded::is_in(record) {
             decoded = Err(Fault::Doubtful("bytes that are not of its encoding were replaced; see --encoding".to_owned()));
         }
         self.count(decoded)
+    }
+
+    /// Gives the sink the entries that `step` makes, unless they have text that could not be decoded.
+    fn emit<T>(&mut self, step: impl FnOnce(&mut Decoder<'_>, Emit<'_>) -> T) -> T {
+        let is_checked = self.may_be_undecoded && !self.replaces_invalid;
+        step(&mut self.decoder, &mut |labels, at, line, metadata| {
+            if is_checked && undecoded::is_in_entry(labels, line, metadata) {
+                self.lost.add(self.records + 1, undecoded::advice(self.encoding));
+            } else {
+                self.sink.add(labels, at, line, metadata);
+            }
+        })
     }
 
     fn count(&mut self, decoded: Result<(), Fault>) -> Result<(), Stop> {
@@ -157,7 +189,7 @@ impl Reading<'_, '_> {
         if !self.sink.begin_record(self.records + 1, 0) {
             return Ok(());
         }
-        self.decoder.finish(&mut |labels, at, line, metadata| self.sink.add(labels, at, line, metadata))
+        self.emit(|decoder, emit| decoder.finish(emit))
     }
 }
 

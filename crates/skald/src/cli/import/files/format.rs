@@ -12,12 +12,12 @@ use super::inputs::Input;
 use super::w3c::W3c;
 use crate::cli::args::{Cli, FileImportArgs};
 use crate::cli::error::CliError;
+pub use crate::cli::push::line_time::Rules;
 use crate::cli::push::line_time::{DateOrder, SLOW_QUERY};
 use crate::cli::push::stamp::Stamper;
 use crate::cli::{push, time};
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
-use serde::{Deserialize, Serialize};
 use skald_distributor::OtlpDecoder;
 use skald_model::{Labels, Timestamp};
 use slow_log::SlowLog;
@@ -35,23 +35,13 @@ pub type Emit<'e> = &'e mut dyn FnMut(&Labels, Timestamp, &str, &Metadata<'_>);
 /// What the flags say about all files.
 pub struct Options {
     pub encoding: Option<&'static Encoding>,
+    pub replaces_invalid: bool,
     labels: Option<Labels>,
     pub fields: Option<Fields>,
     pub zone: TimeZone,
     is_zone_given: bool,
     date_order: Option<DateOrder>,
     is_plain: bool,
-}
-
-/// How records become entries. An import is finished by the rules with which it was begun, or some lines would be stored twice.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rules {
-    /// Of a state file that names none: each line is an entry, and fewer forms of time are known.
-    #[default]
-    #[serde(rename = "lines")]
-    Legacy,
-    #[serde(rename = "formats")]
-    Current,
 }
 
 /// Decodes the records of one file, in order.
@@ -100,6 +90,7 @@ impl Options {
     pub fn new(args: &FileImportArgs, cli: &Cli) -> Result<Self, CliError> {
         Ok(Options {
             encoding: args.encoding,
+            replaces_invalid: args.replace_invalid,
             labels: push::labels(&args.label)?,
             fields: Fields::new(args)?,
             zone: time::zone(cli.output.timezone),
@@ -192,7 +183,7 @@ impl<'a> Decoder<'a> {
 
         let is_utc = !options.is_zone_given && matches!(&format, Format::W3c(w3c) if !w3c.is_local);
         let zone = if is_utc { TimeZone::UTC } else { options.zone.clone() };
-        let mut stamper = Stamper::new(true, zone, options.date_order).remembering(TIMES_MAX).legacy(rules == Rules::Legacy);
+        let mut stamper = Stamper::new(true, zone, options.date_order).remembering(TIMES_MAX).by_rules(rules);
         if matches!(format, Format::Text { .. } | Format::SlowQueries) {
             let dated: Vec<&str> = head.split('\n').map(|line| format.dated(line)).collect();
             let survey = stamper.survey(&dated.join("\n"), written);

@@ -15,6 +15,7 @@ mod json_scan;
 mod ledger;
 mod order;
 mod reader;
+mod undecoded;
 mod w3c;
 
 use super::error::ImportError;
@@ -57,7 +58,7 @@ pub fn run(target: &Client, args: &ImportArgs, cli: &Cli, console: &mut Console)
     let target = Target::connect(target, &report)?;
     let path = args.state.clone().map_or_else(|| find_state(&target, &args.files, cli), Ok)?;
     let state = State::open(path, binding(target.identity(), &args.files, cli), Ledger::default(), &report)?;
-    if state.read(Ledger::rules) == Rules::Legacy {
+    if state.read(Ledger::rules) != Rules::Current {
         report.note("an older release began this import, so only its formats are known; import a file that is refused on its own");
     }
     let left: Vec<&Input> = all.iter().filter(|input| !state.read(|ledger| ledger.is_complete(input))).collect();
@@ -154,6 +155,7 @@ fn binding(target: String, args: &FileImportArgs, cli: &Cli) -> Binding {
         ("--date-order", args.date_order.map(|order| format!("{order:?}")).unwrap_or_default()),
         ("--encoding", args.encoding.map(|encoding| encoding.name().to_owned()).unwrap_or_default()),
         ("--plain", if args.plain { "set".to_owned() } else { String::new() }),
+        ("--replace-invalid", if args.replace_invalid { "set".to_owned() } else { String::new() }),
         ("--timezone", state::zone_name(cli)),
     ];
     settings.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()

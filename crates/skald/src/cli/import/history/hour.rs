@@ -1,11 +1,14 @@
 //! Copies one hour of one group, and verifies it.
 
+mod quiet;
+
 use super::groups::Group;
 use super::ledger::{Copied, Ledger};
+use super::queries::Answer;
 use super::reader::Reader;
 use super::streams::without_added;
 use super::windows::{self, Entry};
-use super::{HOUR, limits, queries};
+use super::{HOUR, limits, pieces, queries};
 use crate::cli::import::batch::Batch;
 use crate::cli::import::error::ImportError;
 use crate::cli::import::peer::{Peer, Side};
@@ -76,20 +79,21 @@ impl Copier<'_> {
         }
         let counted = queries::count(self.source, &group.selector(), hour)?;
         let reading = self.copy_windows(group, hour, counted.data)?;
-        let is_whole = reading.returned == counted.data && counted.warning.or(reading.doubt).or(reading.refusal).is_none();
-        let by_count = if is_whole { self.finish_by_count(counted.data, group, hour)? } else { None };
-        let outcome = match by_count {
+        let outcome = match self.finish_by_count(&counted, &reading, group, hour)? {
             Some(finished) => Ok(finished),
             None => self.compare(group, hour, counted.data.max(reading.returned))?,
         };
-        let finished = outcome.as_ref().ok().copied();
+        self.record_hours(group, &[hour], outcome.as_ref().ok().copied())?;
+        Ok(outcome.err())
+    }
+
+    fn record_hours(&self, group: &Group, hours: &[TimeRange], finished: Option<Finished>) -> Result<(), ImportError> {
         self.record(|ledger| {
-            ledger.finish_hour(group, hour, finished.map(|finished| finished.entries));
+            ledger.finish_hours(group, hours, finished.map(|finished| finished.entries));
             if let Some(Finished { entries, lacking }) = finished.filter(|finished| finished.lacking > 0) {
                 ledger.add_unverified(entries, lacking, &self.target.dropping_rules());
             }
-        })?;
-        Ok(outcome.err())
+        })
     }
 
     /// Updates the state. What counts as done because it is hidden must still be told after a resume.
@@ -107,6 +111,8 @@ impl Copier<'_> {
         let begun = self.state.read(|ledger| ledger.copied(group, hour));
         let mut reading = Reading { returned: begun.entries, ..Reading::default() };
         let rest = TimeRange::new(Timestamp(begun.until).clamp(hour.start, hour.end), hour.end);
+        // The state has the windows of single hours only.
+        let is_resumable = pieces(hour, HOUR).count() == 1;
         // The target takes an entry for a new one if its live push had a `detected_level`, so what it has is not sent again.
         let overlaps = expected > 0 && self.target_count(group, hour)? != Some(0);
         self.reader.read(group, rest, expected.saturating_sub(begun.entries), &mut |part, span, window| {
@@ -119,13 +125,27 @@ impl Copier<'_> {
                 Some(entries) => Copied { until: span.end.0 - 1, entries: reading.returned - entries },
                 None => Copied { until: span.end.0, entries: reading.returned },
             };
-            if is_whole && span.end < hour.end { self.record(|ledger| ledger.set_copied(group, hour, copied)) } else { Ok(()) }
+            if is_whole && is_resumable && span.end < hour.end {
+                self.record(|ledger| ledger.set_copied(group, hour, copied))
+            } else {
+                Ok(())
+            }
         })?;
         Ok(reading)
     }
 
-    /// For an hour whose `entries` were all acknowledged. `None` if the target's count does not settle it.
-    fn finish_by_count(&self, entries: u64, group: &Group, hour: TimeRange) -> Result<Option<Finished>, ImportError> {
+    /// `None` unless all that the source `counted` was acknowledged, and the target's count settles it.
+    fn finish_by_count(
+        &self,
+        counted: &Answer<u64>,
+        reading: &Reading,
+        group: &Group,
+        hour: TimeRange,
+    ) -> Result<Option<Finished>, ImportError> {
+        let entries = counted.data;
+        if reading.returned != entries || counted.warning.is_some() || reading.doubt.is_some() || reading.refusal.is_some() {
+            return Ok(None);
+        }
         let shown = if entries == 0 { Some(0) } else { self.target_count(group, hour)? };
         let Some(lacking) = shown.and_then(|shown| entries.checked_sub(shown)) else { return Ok(None) };
         Ok((lacking == 0 || self.target_drops()).then_some(Finished { entries, lacking }))

@@ -99,13 +99,19 @@ impl Ledger {
         bits.is_some_and(|bits| bits & bit(hour) != 0)
     }
 
-    /// Ends the work on an hour. Unless it is `verified`, with so many entries, the next run begins it again.
-    pub fn finish_hour(&mut self, group: &Group, hour: TimeRange, verified: Option<u64>) {
-        self.windows.remove(&key(group, hour));
-        if let Some(entries) = verified {
-            *self.hours.entry(Day::of(hour.start).0).or_default().entry(group.id()).or_default() |= bit(hour);
-            self.entries += entries;
+    pub fn has_begun(&self, group: &Group, hour: TimeRange) -> bool {
+        self.has_hour(group, hour) || self.windows.contains_key(&key(group, hour))
+    }
+
+    /// Ends the work on some hours. Unless they are `verified`, with so many entries in all, the next run begins them again.
+    pub fn finish_hours(&mut self, group: &Group, hours: &[TimeRange], verified: Option<u64>) {
+        for &hour in hours {
+            self.windows.remove(&key(group, hour));
+            if verified.is_some() {
+                *self.hours.entry(Day::of(hour.start).0).or_default().entry(group.id()).or_default() |= bit(hour);
+            }
         }
+        self.entries += verified.unwrap_or(0);
     }
 
     pub fn copied(&self, group: &Group, hour: TimeRange) -> Copied {

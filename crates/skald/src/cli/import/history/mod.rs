@@ -1,6 +1,7 @@
 //! `import --source`: copies a time range from another server, day by day.
 //!
-//! A day's streams are listed and put into groups. Each hour of each group is then copied in windows, and verified.
+//! A day's streams are listed and put into groups. Each hour of each group is then copied in windows, and verified. The hours of a
+//! quiet group go together.
 
 mod estimate;
 pub mod fuzz;
@@ -25,7 +26,6 @@ use crate::cli::console::Console;
 use crate::cli::error::CliError;
 use crate::cli::push::count;
 use crate::cli::time;
-use groups::Group;
 use hour::Copier;
 use ledger::{Ledger, Unverified};
 use reader::Reader;
@@ -103,25 +103,20 @@ fn copy_days(copier: &Copier<'_>, selector: &[Matcher], range: TimeRange, worker
     for &day in &days {
         let groups = groups::divide(streams::list(copier.source, selector, day)?.streams, selector);
         let hours: Vec<TimeRange> = pieces(day, HOUR).collect();
-        let (total, next, done, verified) = (groups.len() * hours.len(), AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0));
-        // A group's hours follow each other, since the source has just read the chunks that they share.
-        let take = || -> Option<(&Group, TimeRange)> {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            Some((groups.get(place / hours.len())?, hours[place % hours.len()]))
-        };
-        let work = || {
-            while let Some((group, hour)) = take() {
-                match copier.copy(group, hour)? {
-                    None => _ = verified.fetch_add(1, Ordering::Relaxed),
-                    Some(difference) => report.problem(format!("{}, {}: {difference}", show(hour), group.name())),
-                }
-                let share_of_day = (done.fetch_add(1, Ordering::Relaxed) + 1) as f64 / total as f64;
-                report.set_share(timeline.share(day, share_of_day));
+        in_parallel(report, workers, groups.len(), |place| copier.copy_if_quiet(&groups[place], &hours))?;
+        let (total, done, verified) = (groups.len() * hours.len(), AtomicUsize::new(0), AtomicUsize::new(0));
+        in_parallel(report, workers, total, |place| {
+            // A group's hours follow each other, since the source has just read the chunks that they share.
+            let group = &groups[place / hours.len()];
+            let hour = hours[place % hours.len()];
+            match copier.copy(group, hour)? {
+                None => _ = verified.fetch_add(1, Ordering::Relaxed),
+                Some(difference) => report.problem(format!("{}, {}: {difference}", show(hour), group.name())),
             }
+            let share_of_day = (done.fetch_add(1, Ordering::Relaxed) + 1) as f64 / total as f64;
+            report.set_share(timeline.share(day, share_of_day));
             Ok(())
-        };
-        std::thread::scope(|scope| (0..workers).for_each(|_| _ = scope.spawn(|| report.stop_at(work()))));
-        report.go_on()?;
+        })?;
         timeline.finish(day, groups.is_empty());
         if verified.into_inner() == total {
             let is_empty = groups.is_empty() && copier.source.hidden_until() < Some(day.end);
@@ -129,6 +124,23 @@ fn copy_days(copier: &Copier<'_>, selector: &[Matcher], range: TimeRange, worker
         }
     }
     Ok(())
+}
+
+/// Does `work` for each number below `count`, until one fails.
+fn in_parallel(
+    report: &Report,
+    workers: u16,
+    count: usize,
+    work: impl Fn(usize) -> Result<(), ImportError> + Sync,
+) -> Result<(), ImportError> {
+    let next = AtomicUsize::new(0);
+    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < count);
+    std::thread::scope(|scope| {
+        for _ in 0..workers {
+            scope.spawn(|| report.stop_at(std::iter::from_fn(take).try_for_each(&work)));
+        }
+    });
+    report.go_on()
 }
 
 /// The range of the flags, widened to whole seconds, which is what the range of a count can be. It ends by `now`.

@@ -81,7 +81,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn limit(&self) -> u32 {
+    /// The most entries of an answer.
+    pub fn limit(&self) -> u32 {
         self.limit.load(Ordering::Relaxed)
     }
 }

@@ -1,7 +1,8 @@
 //! Times of day.
 
+use super::day_period::DayPeriod;
 use super::text::{Initials, Text};
-use super::{Context, OptionalPart};
+use super::{Context, OptionalPart, Rules};
 use jiff::civil::Time;
 
 const BEFORE_NOON: [&str; 8] = ["am", "a.m.", "a.m", "a. m.", "vorm.", "上午", "午前", "오전"];
@@ -13,6 +14,38 @@ static HALF_DAYS: Initials = Initials::of(&[&BEFORE_NOON, &AFTER_NOON, &BEFORE_N
 
 /// `15:04`, `15:04:05`, with a fraction after `.` or `,` or milliseconds after `:`, and with `AM` or `PM`.
 pub(super) fn with_colons<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(Time, Text<'a>)> {
+    let ([hour, minute, second, nanos], rest) = numbers(text)?;
+    let (hour, rest) = in_half_day(hour, rest, context)?;
+    Some((time(hour, minute, second, nanos)?, rest))
+}
+
+/// Like [`with_colons`], also with the half-day in front, as in `오후 3:04:05`, and with units, as in `15時04分05秒`.
+pub(super) fn localized<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(Time, Text<'a>)> {
+    let behind = |words: &[&str]| words.iter().find_map(|word| text.skip_caseless(word)).map(Text::after_spaces);
+    let morning = behind(&BEFORE_NOON);
+    let afternoon = behind(&AFTER_NOON);
+    let period = DayPeriod::read(text);
+    let digits = morning.or(afternoon).or(period.map(|(_, rest)| rest.after_spaces())).unwrap_or(text);
+    let ([hour, minute, second, nanos], rest) = numbers(digits).or_else(|| numbers_with_units(digits))?;
+    let (hour, rest) = match (morning, afternoon) {
+        (Some(_), _) => (hour <= 12).then_some((hour % 12, rest))?,
+        (_, Some(_)) => (if hour < 12 { hour + 12 } else { hour }, rest),
+        _ if let Some((period, _)) = period => (period.hour(hour)?, rest),
+        _ => in_half_day(hour, rest, context)?,
+    };
+    Some((time(hour, minute, second, nanos)?, rest))
+}
+
+fn numbers_with_units(text: Text<'_>) -> Option<([i32; 4], Text<'_>)> {
+    let (hour, rest) = text.number_of(2, &["시", "時", "时"])?;
+    let (minute, rest) = rest.after_spaces().number_of(2, &["분", "分"])?;
+    let (second, rest) = rest.after_spaces().number(1, 2)?;
+    let (nanos, rest) = rest.fraction();
+    Some(([hour, minute, second, nanos], rest.skip_any(&["초", "秒"])?))
+}
+
+/// Hour, minute, second and nanoseconds.
+fn numbers(text: Text<'_>) -> Option<([i32; 4], Text<'_>)> {
     let (hour, rest) = text.number(1, 2)?;
     let (minute, rest) = rest.skip(":")?.number(1, 2)?;
     let (second, nanos, rest) = match rest.skip(":").filter(|rest| rest.digits_len() > 0) {
@@ -26,8 +59,7 @@ pub(super) fn with_colons<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(
         None if rest.fraction().1.0.len() < rest.0.len() => return None,
         None => (0, 0, rest),
     };
-    let (hour, rest) = in_half_day(hour, rest, context)?;
-    Some((time(hour, minute, second, nanos)?, rest))
+    Some(([hour, minute, second, nanos], rest))
 }
 
 /// `150405`, with a fraction.
@@ -41,6 +73,13 @@ pub(super) fn compact<'a>(text: Text<'a>, context: &Context<'_>) -> Option<(Time
 /// The hour of the day, by the suffix that follows. `None` if the two contradict each other.
 fn in_half_day<'a>(hour: i32, text: Text<'a>, context: &Context<'_>) -> Option<(i32, Text<'a>)> {
     let suffix = text.after_gap();
+    if context.rules == Rules::Current
+        && let Some((period, rest)) = DayPeriod::read(suffix)
+        && rest.is_word_end()
+        && context.takes(OptionalPart::HalfDay, false)
+    {
+        return Some((period.hour(hour)?, rest));
+    }
     if !HALF_DAYS.may_begin(suffix.0) {
         return Some((hour, text));
     }

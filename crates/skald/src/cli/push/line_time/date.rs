@@ -1,23 +1,23 @@
 //! Dates, with the time of day and the zone that follow them.
 
 use super::text::Text;
-use super::{Context, DateOrder, OptionalPart, Unread, clock, zone};
+use super::{Context, DateOrder, OptionalPart, Rules, Unread, clock, localized, zone};
 use jiff::civil::{Date, Time};
 use skald_model::Timestamp;
 use std::cell::Cell;
 use std::time::Duration;
 
-const MONTHS: [&str; 12] =
+pub(super) const MONTHS: [&str; 12] =
     ["January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December"];
 const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 /// What stands between a date and its time of day.
-const JOINTS: [&str; 13] = ["\u{a0}", " - ", ", ", " at ", "  ", " ", "T", "t", ":", "_", "-", "\t", ","];
+pub(super) const JOINTS: [&str; 13] = ["\u{a0}", " - ", ", ", " at ", "  ", " ", "T", "t", ":", "_", "-", "\t", ","];
 /// How far in the future a time may be whose year is inferred.
 const AHEAD_MAX: Duration = Duration::from_secs(86_400);
 
 /// A date as it is written.
 #[derive(Debug, Clone, Copy)]
-enum WrittenDate<'a> {
+pub(super) enum WrittenDate<'a> {
     /// The year, if it is there, the month and the day.
     Plain(Option<i32>, i32, i32),
     /// Three numbers whose order the text does not show. The first has at most two digits.
@@ -35,12 +35,13 @@ pub(super) fn instant<'a>(text: Text<'a>, context: &Context<'_>) -> Option<Resul
             let (time, rest) = JOINTS.iter().find_map(|joint| clock::with_colons(rest.skip(joint)?, context))?;
             Some((written, time, rest))
         })
-        .or_else(|| compact(text, context))?;
+        .or_else(|| compact(text, context))
+        .or_else(|| localized::date_and_time(text, context))?;
     let (mut zone, mut rest) = zone::read(rest, context);
     if let WrittenDate::Plain(year @ None, ..) = &mut written {
         // `Sun Dec 4 04:47:44 CET 2005`. In klog and Android a process id stands there.
         let found = rest.after_spaces().number(4, 4).filter(|(year, rest)| (1970..2100).contains(year) && rest.is_word_end());
-        match found.filter(|_| text.name(&MONTHS).is_some() && context.takes(OptionalPart::Year, weekday.is_some())) {
+        match found.filter(|_| localized::month(text).is_some() && context.takes(OptionalPart::Year, weekday.is_some())) {
             Some((found, after)) if matches!(zone, zone::Zone::Unsaid) => (*year, (zone, rest)) = (Some(found), zone::read(after, context)),
             Some((found, after)) => (*year, rest) = (Some(found), after),
             // The year is further on, behind something unknown.
@@ -86,7 +87,7 @@ fn with_month_name(text: Text<'_>) -> Option<(WrittenDate<'_>, Text<'_>)> {
 }
 
 /// Three numbers with `-`, `/` or `.` between them, `20060102`, or Android's `01-02`.
-fn numeric(text: Text<'_>) -> Option<(WrittenDate<'_>, Text<'_>)> {
+pub(super) fn numeric(text: Text<'_>) -> Option<(WrittenDate<'_>, Text<'_>)> {
     if let Some((all, rest)) = text.number(8, 8) {
         return Some((of_digits(all)?, rest));
     }
@@ -144,7 +145,7 @@ fn in_order([first, second, third]: [i32; 3], text: &str, context: &Context<'_>)
     if let Some(used) = context.order_used {
         used.set(true);
     }
-    if let Some(proven) = context.proven_orders.filter(|_| !context.is_legacy && !text.contains('.')) {
+    if let Some(proven) = context.proven_orders.filter(|_| context.rules != Rules::Legacy && !text.contains('.')) {
         let readings = [ymd, dmy, mdy];
         if let Some(order) = only_place(readings.map(|date| date.is_some())) {
             proven[order].set(true);

@@ -1,14 +1,14 @@
 //! The time field of a line of JSON or logfmt.
 
 use super::text::{Initials, Text};
-use super::{Context, LineTime, Unread, instant};
+use super::{Context, LineTime, Rules, Unread, instant};
 use crate::cli::json_object::{Members, text_of};
 use serde_json::value::RawValue;
 use skald_model::Timestamp;
 use std::borrow::Cow;
 
 /// Names of the field, in any case. The first that holds a time wins, so those that mean nothing else come first.
-const NAMES: [&str; 21] = [
+const NAMES: [&str; 22] = [
     "@timestamp",
     "@t",
     "__REALTIME_TIMESTAMP",
@@ -30,9 +30,8 @@ const NAMES: [&str; 21] = [
     "instant",
     "stageTimestamp",
     "requestReceivedTimestamp",
+    "TimeCreated",
 ];
-/// How many of them count with [`Context::is_legacy`].
-const LEGACY_NAMES: usize = 18;
 static INITIALS: Initials = Initials::of(&[&NAMES]);
 
 pub(super) fn time(line: &str, context: &Context<'_>) -> LineTime {
@@ -54,7 +53,12 @@ pub fn of_value(value: &RawValue, context: &Context<'_>) -> Result<Timestamp, Un
 
 /// The time among values, each with the rank of its name.
 fn best(mut fields: Vec<(usize, Cow<'_, str>)>, context: &Context<'_>) -> LineTime {
-    fields.retain(|(place, _)| !context.is_legacy || *place < LEGACY_NAMES);
+    let known_names = match context.rules {
+        Rules::Legacy => 18,
+        Rules::English => 21,
+        Rules::Current => NAMES.len(),
+    };
+    fields.retain(|(place, _)| *place < known_names);
     // A number in `time` may be a duration in nanoseconds.
     let is_weak = |place: usize, value: &str| NAMES[place] == "time" && value.parse::<f64>().is_ok();
     fields.sort_by_key(|(place, value)| if is_weak(*place, value) { (rank("ts"), true) } else { (Some(*place), false) });
@@ -73,7 +77,7 @@ fn best(mut fields: Vec<(usize, Cow<'_, str>)>, context: &Context<'_>) -> LineTi
 /// The time in a field `date` and a field `time` with the time of day.
 fn of_date_and_time(fields: &[(usize, Cow<'_, str>)], context: &Context<'_>) -> LineTime {
     let value = |name: &str| fields.iter().find(|(place, _)| NAMES[*place] == name).map(|(_, value)| value.trim());
-    let date = value("date").filter(|_| !context.is_legacy)?;
+    let date = value("date").filter(|_| context.rules != Rules::Legacy)?;
     // Without a colon it may be a duration.
     let time = value("time").filter(|time| time.contains(':'))?;
     Some(whole(&format!("{date} {time}"), context))
@@ -89,6 +93,7 @@ pub fn rank(name: &str) -> Option<usize> {
 /// # Errors
 /// It is none, or leaves a doubt.
 pub fn whole(value: &str, context: &Context<'_>) -> Result<Timestamp, Unread> {
+    let value = dotnet_millis(value).filter(|_| context.rules == Rules::Current).unwrap_or(value);
     // Go writes some floats as 1.7688168e+09.
     let float = memchr::memchr2(b'e', b'E', value.as_bytes())
         .is_some()
@@ -99,6 +104,11 @@ pub fn whole(value: &str, context: &Context<'_>) -> Result<Timestamp, Unread> {
     let (at, rest) = instant(Text(plain.as_deref().unwrap_or(value)), context).ok_or(Unread::Form)??;
     // Go's `time.Time` prints its monotonic reading last.
     if rest.0.is_empty() || rest.0.starts_with(" m=") { Ok(at) } else { Err(Unread::Form) }
+}
+
+/// The number in `/Date(1768813501000)/`. It is in UTC even if an offset follows.
+fn dotnet_millis(value: &str) -> Option<&str> {
+    value.strip_prefix("/Date(")?.strip_suffix(")/")?.split(['+', '-']).next().filter(|millis| millis.len() == 13)
 }
 
 /// The text of a value, also within MongoDB's `{"$date": …}` and Log4j's `{"epochSecond": …, "nanoOfSecond": …}`.

@@ -2,8 +2,10 @@
 
 mod clock;
 mod date;
+mod day_period;
 mod fields;
 mod form;
+mod localized;
 mod prefixed;
 mod text;
 mod zone;
@@ -14,6 +16,7 @@ pub use form::Form;
 use form::{OptionalPart, PartChoice};
 use jiff::tz::TimeZone;
 pub use prefixed::SLOW_QUERY;
+use serde::{Deserialize, Serialize};
 use skald_model::Timestamp;
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -30,6 +33,20 @@ pub enum DateOrder {
     Ymd,
     Dmy,
     Mdy,
+}
+
+/// How records become entries. An import is finished by the rules with which it was begun, or some lines would be stored twice.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Rules {
+    /// Of a state file that names none: each line is an entry, and fewer forms of time are known.
+    #[default]
+    #[serde(rename = "lines")]
+    Legacy,
+    /// Of release 0.4: dates are English, fewer programs are known, and bytes that cannot be decoded are replaced.
+    #[serde(rename = "formats")]
+    English,
+    #[serde(rename = "languages")]
+    Current,
 }
 
 /// What is known of a line besides its text.
@@ -49,8 +66,7 @@ pub struct Context<'a> {
     pub reading: Option<&'a PartChoice>,
     /// Set when a time is read in `zone`.
     pub zone_used: Option<&'a Cell<bool>>,
-    /// Whether to know only the forms that release 0.3 knew, to finish an import that it began.
-    pub is_legacy: bool,
+    pub rules: Rules,
 }
 
 impl Context<'_> {
@@ -82,7 +98,7 @@ fn time(line: &str, context: &Context<'_>) -> LineTime {
     if let Some(found) = leading(line, context) {
         return Some(found);
     }
-    if !context.is_legacy
+    if context.rules != Rules::Legacy
         && let Some(found) = prefixed::time(line, context)
     {
         return Some(found);

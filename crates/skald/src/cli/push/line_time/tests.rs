@@ -19,7 +19,7 @@ fn read(line: &str, zone: &TimeZone, order: Option<DateOrder>) -> LineTime {
             zone_used: None,
             proven_orders: None,
             order_used: None,
-            is_legacy: false,
+            rules: Rules::Current,
         },
     )
 }
@@ -91,7 +91,7 @@ fn a_time_without_year_is_the_latest_that_is_not_ahead() {
         zone_used: None,
         proven_orders: None,
         order_used: None,
-        is_legacy: false,
+        rules: Rules::Current,
     };
     assert_eq!(time("Jan  1 00:30:00 x", &context), Some(Ok(Timestamp(nanos("2025-12-31T23:30:00Z")))));
 }
@@ -197,6 +197,12 @@ fn the_same_instant_is_read_from_every_form() {
         r#"time="2026-01-19 16:15:00 +0200" level=info"#,
         "time=2026-01-19 16:15:00 +0200 level=info",
         "level=info ts=1768832100\r",
+        "1:M 19 Jan 2026 15:15:00.000 - Accepted 127.0.0.1:4001",
+        "h2 2026-01-19T14:15:00.000000Z app/shop/1a2b 192.0.2.1:4001",
+        "node=db type=SYSCALL msg=audit(1768832100.000:24): pid=7",
+        "[pid: 7|app: 0|req: 1/1] ::1 () {30 vars in 500 bytes} [Mon Jan 19 15:15:00 2026] GET / => generated 1 bytes",
+        r#"web-1  | {"ts":1768832100}"#,
+        r#"{"TimeCreated":"\/Date(1768832100000+0900)\/"}"#,
     ] {
         check(line, Some("2026-01-19T14:15:00Z"));
     }
@@ -204,6 +210,55 @@ fn the_same_instant_is_read_from_every_form() {
     check("2026-01-19 12:15:00 SA xong", Some("2026-01-18T23:15:00Z"));
     check("2026-01-19 03:15:00 مرحبا", Some("2026-01-19T02:15:00Z"));
     check("2026-01-19 12:15:00 PM lunch", Some("2026-01-19T11:15:00Z"));
+}
+
+#[test]
+fn korean_japanese_chinese_and_german_dates_are_read() {
+    for line in [
+        // As Java 17 writes them.
+        "3월 19, 2026 3:04:05 오후 shop",
+        "2026. 3. 19. 오후 3:04:05",
+        "19-3월-2026 15:04:05.000",
+        "3月 19, 2026 3:04:05 午後 shop",
+        "2026年3月19日 下午3:04:05",
+        "März 19, 2026 3:04:05 PM shop",
+        "19-März-2026 15:04:05.000",
+        // As Node 20 does.
+        "2026년 3월 19일 목요일 PM 3:04:05",
+        "2026년 3월 19일 PM 2시 4분 5초 UTC",
+        "2026年3月19日木曜日 15:04:05",
+        "2026/3/19 午後2:04:05 UTC",
+        "2026年3月19日 星期四 下午3:04:05",
+        "2026/3/19\u{2009}下午3:04:05",
+        "Donnerstag, 19. März 2026 um 15:04:05",
+        // Other spellings.
+        "三月 19, 2026 3:04:05 下午 shop",
+        "2026年  3月 19日 木曜日 23時04分05秒 JST",
+        "Mrz 19 15:04:05 2026",
+    ] {
+        check(line, Some("2026-03-19T14:04:05Z"));
+    }
+    check(" 1월 19 15:04:05 host sshd[7]: x", Some("2026-01-19T14:04:05Z"));
+    check("Dez. 19, 2025 3:04:05 PM shop", Some("2025-12-19T14:04:05Z"));
+    check("2026-01-19 오전 12:15:00 x", Some("2026-01-18T23:15:00Z"));
+    check("2026-01-19 오후 12:15:00 x", Some("2026-01-19T11:15:00Z"));
+    check("2026-01-19 午後0:15:00 x", Some("2026-01-19T11:15:00Z"));
+}
+
+#[test]
+fn a_period_of_the_day_decides_the_hour() {
+    for (clock, hour) in [
+        ("凌晨3:04", 3),
+        ("中午12:04", 12),
+        ("晚上8:04", 20),
+        ("밤 11:04", 23),
+        ("밤 2:04", 2),
+        ("7:04 abends", 19),
+        ("0:04 mittags", 12),
+        ("7:04 朝食", 7),
+    ] {
+        check(&format!("2026-01-19 {clock} x"), Some(&format!("2026-01-19T{hour:02}:04:00+01:00")));
+    }
 }
 
 #[test]
@@ -218,7 +273,12 @@ fn what_leaves_a_doubt_is_not_read() {
     for line in [
         "2026-01-19 15:15:00 AM sent",
         "2026-01-19 3:15:00p sent",
-        "2026-01-19 下午3:15:00",
+        "2026-01-19 上午15:15:00",
+        "2026-01-19 晚上12:15:00",
+        "26년 1월 19일 15:15:00",
+        "13월 19, 2026 15:15:00",
+        r#"web-1  | {"time":"2026-01-19 10:00:00"}"#,
+        "https 2026-01-19T10:00:00Z is when the certificate ends",
         "2026-01-19 10:00:00 -1234 is a number",
         "2026-01-19 10:00:00 +8 sent",
         "2026-01-19 10:00:00,123-1234-main",
@@ -265,13 +325,27 @@ fn the_hour_that_comes_twice_is_told_by_the_line_before() {
             zone_used: None,
             proven_orders: None,
             order_used: None,
-            is_legacy: false,
+            rules: Rules::Current,
         };
         assert_eq!(time("2025-11-02 01:10:00 x", &context), Some(Ok(at(want))), "after {before}");
     }
 }
 
-const DATES: &[&str] = &["%Y-%m-%d", "%Y/%m/%d", "%Y.%m.%d", "%Y%m%d", "%d.%m.%Y", "%d-%b-%Y", "%a, %d %b %Y", "%B %-d, %Y", "%d/%b/%Y"];
+const DATES: &[&str] = &[
+    "%Y-%m-%d",
+    "%Y/%m/%d",
+    "%Y.%m.%d",
+    "%Y%m%d",
+    "%d.%m.%Y",
+    "%d-%b-%Y",
+    "%a, %d %b %Y",
+    "%B %-d, %Y",
+    "%d/%b/%Y",
+    "%Y년 %-m월 %-d일",
+    "%Y. %-m. %-d.",
+    "%-m月 %d, %Y",
+    "%-d. %b. %Y",
+];
 /// These may be ambiguous.
 const LOCAL_DATES: &[&str] = &["%m/%d/%Y", "%d/%m/%Y", "%-m/%-d/%y", "%d/%m/%y", "%y/%m/%d", "%d.%m.%y"];
 const CLOCKS: &[&str] = &["%H:%M:%S.%6f", "%-H:%M:%S,%9f", "%I:%M:%S.%6f %p", "%-I:%M:%S.%6f%P"];
@@ -311,7 +385,7 @@ proptest! {
     #[test]
     fn no_line_is_too_strange(
         start in "(\\{\"ts\":\"?|ts=\"?|a - - \\[|I|Jan |Mon |2026-01-19 |2026-01-19 10:00:00|31/12/|9999-12-31 23:59:59)?",
-        rest in "([\\[\\]0-9:,./ +\"\\\\=é-]|[0-9]{2}|PM|UTC|CST|Jan|Asia/){0,24}|\\PC{0,30}",
+        rest in "([\\[\\]0-9:,./ +\"\\\\=é-]|[0-9]{2}|PM|UTC|CST|Jan|Asia/|[년월일시분초]|오후|Mä){0,24}|\\PC{0,30}",
     ) {
         let _ = read(&format!("{start}{rest}"), &home(), None);
     }

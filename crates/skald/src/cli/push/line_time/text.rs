@@ -15,6 +15,12 @@ impl<'a> Text<'a> {
         (min..=max).contains(&len).then(|| (value as i32, Text(&self.0[len..])))
     }
 
+    /// A number of up to `max` digits, and one of `units` right behind it.
+    pub(super) fn number_of(self, max: usize, units: &[&str]) -> Option<(i32, Self)> {
+        let (value, rest) = self.number(1, max)?;
+        Some((value, rest.skip_any(units)?))
+    }
+
     #[inline]
     pub(super) fn skip(self, start: &str) -> Option<Self> {
         // For a byte or two, this is faster than the call of `memcmp` that `strip_prefix` makes.

@@ -179,7 +179,7 @@ proptest::proptest! {
 /// Turns the state of an import with `--plain` into what release 0.3 wrote.
 fn make_state_released(folder: &Path) {
     let state = std::fs::read_to_string(folder.join("state.json")).unwrap();
-    file(folder, "state.json", state.replace(r#""--plain":"set","#, "").replace(r#","rules":"formats""#, "").as_bytes());
+    file(folder, "state.json", state.replace(r#""--plain":"set","#, "").replace(r#","rules":"languages""#, "").as_bytes());
 }
 
 #[test]
@@ -209,6 +209,37 @@ fn a_file_that_a_released_import_sent_but_did_not_record_is_not_stored_twice() {
     target.inside().line_len_max = None;
     check_complete(&import(&target, folder.path(), &[&first, &second]));
     assert_eq!(lines(&target), format!("{recorded}{unrecorded}"));
+}
+
+#[test]
+fn a_file_in_another_encoding_stores_nothing_until_that_is_named() {
+    let row = "2026-01-19T09:00:00Z,a\n";
+    let with_trace = format!("2026-01-19 03:00:00 오후 이름\n{}", "\tat Main.run\n".repeat(20));
+    let only_in_header = format!("time,이름\n{}", row.repeat(20));
+    for text in
+        [format!("time,name\n{row}2026-01-19T09:00:01Z,이름\n"), only_in_header, with_trace, r#"[{"ts":1768813501,"a":"이름"}]"#.to_owned()]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        let target = FakeLoki::start([]);
+        let path = file(folder.path(), "a.txt", &encoding_rs::EUC_KR.encode(&text).0);
+        check_failed(&import(&target, tempfile::tempdir().unwrap().path(), &[&path]), "it is not UTF-8; name the file's encoding");
+        assert_eq!(target.inside().pushed, 0, "{text}");
+        check_complete(&import(&target, folder.path(), &[&path, "--encoding=cp949"]));
+        assert!(lines(&target).contains("이름"), "{text}");
+    }
+}
+
+#[test]
+fn a_damaged_line_is_left_out_alone_until_its_bytes_may_be_replaced() {
+    let folder = tempfile::tempdir().unwrap();
+    let target = FakeLoki::start([]);
+    let written = "2026-01-19T09:00:00Z as written: \u{fffd}\n";
+    let sound = "2026-01-19T09:00:00Z ä\n".repeat(20);
+    let path = file(folder.path(), "a.log", &[written.as_bytes(), b"2026-01-19T09:00:00Z \xff\n", sound.as_bytes()].concat());
+    check_failed(&import(&target, tempfile::tempdir().unwrap().path(), &[&path]), "1 line is left out, first line 2: it is not UTF-8");
+    assert_eq!(lines(&target), format!("{written}{sound}"));
+    check_complete(&import(&target, folder.path(), &[&path, "--replace-invalid"]));
+    assert_eq!(lines(&target), format!("{written}2026-01-19T09:00:00Z \u{fffd}\n{sound}"));
 }
 
 #[test]

@@ -234,6 +234,15 @@ fn legacy_rules_know_no_later_form_of_time() {
 }
 
 #[test]
+fn the_rules_of_release_0_4_know_no_later_form_of_time() {
+    let released: Rules = serde_json::from_str(r#""formats""#).unwrap();
+    let text =
+        "2026-01-18T10:00:00Z up\n2026-01-18 오전 5:00:00 x\n1:M 18 Jan 2026 06:00:00.000 * Ready\n[GIN] 2026/01/18 - 07:00:00 | 200";
+    assert_eq!(times(&entries(&CHICAGO, text)), "18T10:00 18T11:00 18T12:00 18T13:00");
+    assert_eq!(times(&read_with(&CHICAGO, released, "a", text).0), "18T10:00 18T10:00 18T10:00 18T13:00");
+}
+
+#[test]
 fn otlp_records_get_their_resource_and_scope_in_any_order_of_keys() {
     let attribute = |key: &str, value: &str| json!({"key": key, "value": {"stringValue": value}});
     let record = json!({"timeUnixNano": NOW.to_string(), "body": {"stringValue": "paid"}, "attributes": [attribute("id", "7")]});
