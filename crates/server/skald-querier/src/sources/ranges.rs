@@ -211,6 +211,7 @@ mod tests {
         let mut world = World::new(Default::default(), Default::default());
         world.store(&tenant("t"), &[(labels(&[("app", "a")]), rows(&[(5, "a")]))], 100);
         let object = block_on(world.catalog.objects(&tenant("t"), TimeRange::ALL)).remove(0);
+        block_on(world.catalog.open_object(&object, &skald_testkit::InlinePool)).unwrap();
         let fetched = FetchedRanges::default();
         let work = work(1000);
         block_on(fetched.read(&world.catalog, work.budget(), &object, &[0..10])).unwrap().unwrap();
